@@ -7,7 +7,7 @@ interface Accounts {
   whoami @0 () -> (account :Account);
 
   list @1 () -> (accounts :List(Account));
-  # The accounts that the policy names, and those that have processes or data, by id.
+  # List the accounts that the policy names or that have processes or data, sorted by id.
 
   purge @2 (id :Text) -> ();
   # Delete an account's work, secrets and tenant keys from the key-value store. On this node, also end its processes and
@@ -45,7 +45,7 @@ struct Account {
   id @0 :Text;
   name @1 :Text;
   admitted @2 :Bool;
-  # Whether the policy of this node lets it log in.
+  # Whether this node's policy allows the account to log in.
   grants @3 :List(Text);
   usage @4 :List(Usage);
 

@@ -120,7 +120,7 @@ class Accounts(_rt.Client, id=0x9fd903e85e8ef8b7):
     def whoami(self) -> Accounts_WhoamiResults_Promise: ...
     @_rt.method(1)
     def list(self) -> Accounts_ListResults_Promise:
-        """The accounts that the policy names, and those that have processes or data, by id."""
+        """List the accounts that the policy names or that have processes or data, sorted by id."""
         ...
     @_rt.method(2)
     def purge(self, **params: _rt.Unpack[Accounts_PurgeParams_Fields]) -> _rt.Empty_Promise:
@@ -305,7 +305,7 @@ class Account(_rt.StructReader, size=(1, 4), id=0x942422ab3a00b894):
     Builder: _rt.TypeAlias = "Account_Builder"
     id: _rt.Text = _rt.at(0)
     name: _rt.Text = _rt.at(1)
-    admitted: _rt.Bool = _rt.at(0, doc="""Whether the policy of this node lets it log in.""")
+    admitted: _rt.Bool = _rt.at(0, doc="""Whether this node's policy allows the account to log in.""")
     grants: _rt.TextList = _rt.at(2)
     usage: _rt.StructList[Account_Usage, Account_Usage_Builder, Account_Usage_Fields] = _rt.at(3)
     @staticmethod

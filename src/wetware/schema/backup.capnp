@@ -7,13 +7,13 @@
 using Blobs = import "blobs.capnp";
 
 interface Backups {
-  # Reaches the data of all accounts: for operators only.
+  # Gives access to the data of all accounts, so it is for operators only.
 
   snapshot @0 () -> (snapshot :Snapshot, revision :UInt64, keys :UInt64);
   # A consistent view of the store at `revision`. `keys` estimates the number of its keys.
 
   restore @1 (revision :UInt64) -> (restore :Restore);
-  # Start to restore into an empty store. Writes after the restore get versions above `revision`.
+  # Start restoring into an empty store. Writes after the restore get versions above `revision`.
 }
 
 interface Snapshot {
@@ -21,7 +21,7 @@ interface Snapshot {
   # The next items; empty at the end. Keys that belong to a lease are left out.
 
   blobs @1 (start :UInt32) -> (cids :List(Data));
-  # After the last chunk: a page of the blobs that the items name; empty at the end.
+  # After the last chunk, return a page of the blobs that the items reference; empty at the end.
 
   source @2 (cid :Data) -> (source :Blobs.BlobSource);
   # A node that has the blob; null if no reachable node has it.
@@ -33,7 +33,7 @@ interface Restore {
   write @0 (chunk :Data) -> ();
 
   addBlob @1 (cid :Data, source :Blobs.BlobSource) -> ();
-  # After the last chunk: fetch and replicate a blob. No effect if no item names it.
+  # After the last chunk, fetch and replicate a blob. Has no effect if no item references it.
 
   commit @2 () -> (revision :UInt64, warnings :List(Text));
   # Start serving the restored store. `warnings` describe restored data that this cluster cannot use.

@@ -54,7 +54,7 @@ class Backups_RestoreResults_Pipeline(_rt.Pipeline):
 class Backups_RestoreResults_Promise(Backups_RestoreResults_Pipeline, _rt.PendingCall[Backups_RestoreResults]): __slots__ = ()
 
 class Backups(_rt.Client, id=0xea71ffce8a791088):
-    """Reaches the data of all accounts: for operators only."""
+    """Gives access to the data of all accounts, so it is for operators only."""
     __slots__ = ()
     SnapshotParams: _rt.TypeAlias = "_rt.Empty"
     SnapshotResults: _rt.TypeAlias = "Backups_SnapshotResults"
@@ -67,7 +67,7 @@ class Backups(_rt.Client, id=0xea71ffce8a791088):
         ...
     @_rt.method(1)
     def restore(self, **params: _rt.Unpack[Backups_RestoreParams_Fields]) -> Backups_RestoreResults_Promise:
-        """Start to restore into an empty store. Writes after the restore get versions above `revision`."""
+        """Start restoring into an empty store. Writes after the restore get versions above `revision`."""
         ...
 class Backups_Server(_rt.Server, client=Backups):
     __slots__ = ()
@@ -149,7 +149,7 @@ class Snapshot(_rt.Client, id=0xcafb8ef0c9fbf5c9):
     read_ = read
     @_rt.method(1)
     def blobs(self, **params: _rt.Unpack[Snapshot_BlobsParams_Fields]) -> Snapshot_BlobsResults_Promise:
-        """After the last chunk: a page of the blobs that the items name; empty at the end."""
+        """After the last chunk, return a page of the blobs that the items reference; empty at the end."""
         ...
     @_rt.method(2)
     def source(self, **params: _rt.Unpack[Snapshot_SourceParams_Fields]) -> Snapshot_SourceResults_Promise:
@@ -217,7 +217,7 @@ class Restore(_rt.Client, id=0xba43119d4fdf25b8):
     def write(self, **params: _rt.Unpack[Restore_WriteParams_Fields]) -> _rt.Empty_Promise: ...
     @_rt.method(1)
     def add_blob(self, **params: _rt.Unpack[Restore_AddBlobParams_Fields]) -> _rt.Empty_Promise:
-        """After the last chunk: fetch and replicate a blob. No effect if no item names it."""
+        """After the last chunk, fetch and replicate a blob. Has no effect if no item references it."""
         ...
     @_rt.method(2)
     def commit(self) -> Restore_CommitResults_Promise:

@@ -1,87 +1,93 @@
 @0xd1f0c53b7a2e9b46;
-# Files and directories by the hash of their content, and their way from node to node.
+# Content-addressed files and directories, and their transfer between nodes.
 
 using Core = import "core.capnp";
 
 struct Manifest {
-  # What a blob consists of. Its CID (version 1, codec 0x300b10) is the BLAKE3 of the canonical form of this struct.
+  # The contents of a blob. Its CID (version 1, codec 0x300b10) is the BLAKE3 hash of this struct's canonical
+  # form.
 
   pieceSize @0 :UInt32;
-  # Bytes of each piece of a file, but of its last one.
+  # The size of a chunk in bytes. The last chunk of a file may be shorter.
   directory @1 :Bool;
-  # Whether it is a directory; else it is one file, without a path.
+  # True for a directory. Otherwise the blob is a single file without a path.
   entries @2 :List(Entry);
-  # Files, and directories that are empty: ordered by the names in their paths.
+  # Files and empty directories, sorted by path components.
 
   struct Entry {
     path @0 :Text;
-    # Names with slashes between them.
+    # A slash-separated path.
     size @1 :UInt64;
     pieces @2 :Data;
-    # The BLAKE3 of each piece, 32 bytes.
+    # The BLAKE3 hash of each chunk, 32 bytes each.
     executable @3 :Bool;
     directory @4 :Bool;
   }
 }
 
 interface BlobSource {
-  # Whoever has blobs or parts of them: a node, or a client that sends one.
+  # A provider of blobs or parts of blobs: a node, or a client that uploads one.
 
   manifest @0 (cid :Data) -> (manifest :Data);
-  # The canonical form of a blob's manifest; null where it is not known.
+  # Return the canonical form of a blob's manifest, or null if the blob is unknown.
 
   held @1 (cid :Data) -> (all :Bool, pieces :Data, owner :Text, holders :List(Text), private :Bool, unclaimed :Bool);
-  # Which pieces are here: all, or those whose bits are set, the lowest bit of each byte first. `owner`: the account
-  # whose saved session it is. Between nodes, `holders` are the accounts that hold the blob, `private` means that other
-  # accounts cannot read it, and `unclaimed` that an earlier version pinned it without an owner.
+  # Report which chunks are available: `all`, or those set in the bitmap `pieces` (lowest bit of each byte
+  # first). If the blob is a saved session, `owner` is its account. Between nodes, `holders` are the accounts
+  # that hold the blob, `private` means that other accounts cannot read it, and `unclaimed` means that an
+  # earlier version pinned it without an owner.
 
   pieces @2 (cid :Data, first :UInt32, count :UInt32) -> (content :Data);
-  # Pieces that follow each other, counted through all files of the manifest. At most 1 MiB, or one piece. Fails where
-  # one of them is not here.
+  # Return consecutive chunks, numbered across all files of the manifest: at most 1 MiB, or a single chunk.
+  # Fails if one of them is missing.
 }
 
 interface Blobs extends(BlobSource) {
-  # The blobs of a node.
+  # A node's blob store.
 
   fetch @0 (cid :Data, source :BlobSource, progress :Progress, pin :Bool, name :Text) -> ();
-  # Have a blob on this node, from `source` and from whichever nodes of the cluster have it. Only what is missing here
-  # is sent. `pin` and `name` as for `pin`.
+  # Download a blob to this node, from `source` and from any nodes of the cluster that have it. Only missing
+  # chunks are transferred. For `pin` and `name`, see the method `pin`.
 
   list @1 (after :Data, limit :UInt32) -> (blobs :List(Blob), more :Bool);
-  # The blobs that are here, by CID.
+  # List the blobs on this node, sorted by CID.
 
   pin @2 (cid :Data, name :Text) -> ();
-  # Keep a blob that is here until it is unpinned. Others make room when the node needs it.
+  # Retain a local blob until it is unpinned. Unpinned blobs are evicted when the node needs space.
 
   unpin @3 (cid :Data) -> (unpinned :Bool);
 
   remove @4 (cid :Data) -> (removed :Bool);
-  # Unpin it, and remove it at once. Fails where a program uses it.
+  # Unpin a blob and delete it immediately. Fails if a program is using it.
 
   read @5 (cid :Data, path :Text, offset :UInt64, limit :UInt32) -> (content :Data);
-  # A part of a file: at most `limit` bytes, or 1 MiB; empty behind its end. `path` is empty for a blob that is a file.
+  # Read part of a file: at most `limit` bytes, up to 1 MiB; empty past the end. `path` is empty for a
+  # single-file blob.
 
   upload @6 () -> (upload :Upload);
-  # Make a blob of what is written, for programs that do not hash it themselves.
+  # Create a blob from streamed content, for programs that do not compute the hashes themselves.
 
   directory @7 (cid :Data, source :BlobSource, progress :Progress) -> (volume :Core.Volume);
-  # A directory as a volume that programs of this node can be given, to read only. It is fetched as by `fetch`.
+  # Fetch a directory as `fetch` does, and return it as a read-only volume for programs on this node.
 
   readOnly @8 () -> (blobs :Blobs);
-  # The same blobs, without `fetch`, `pin`, `unpin`, `remove`, `upload`, and `directory` of what is not here.
+  # Return a read-only view. It rejects `fetch`, `pin`, `unpin`, `remove` and `upload`, and `directory` for
+  # blobs that are not on this node.
 
   only @9 (cid :Data) -> (blobs :Blobs);
-  # As `readOnly`, with this blob and no other one.
+  # Like `readOnly`, but restricted to one blob.
 
   missing @10 (manifest :Data) -> (size :UInt64);
-  # Bytes of files that would have to be sent to have the blob with this manifest here: other blobs may have most of it.
+  # Return how many bytes of file content this node lacks for the blob with this manifest. Chunks that it has
+  # from other blobs are not counted.
 }
 
 interface Upload {
-  # A blob under way. What was written is dropped with it unless `finish` was called.
+  # An upload in progress. Releasing it before `finish` discards the content.
 
   file @0 (path :Text, executable :Bool) -> stream;
-  # What follows is the content of this file of a directory. Without it, the blob is one file.
+  # Start a file of a directory; subsequent writes are its content. Without this call, the blob is a single
+  # file.
 
   write @1 (content :Data) -> stream;
 
@@ -89,10 +95,10 @@ interface Upload {
 }
 
 interface Progress {
-  # Told now and then how far a transfer is.
+  # Receives periodic progress reports for a transfer.
 
   update @0 (done :UInt64, total :UInt64) -> stream;
-  # Bytes that are here of those that the blob has.
+  # `done` of the blob's `total` bytes are on the node.
 }
 
 struct Blob {
@@ -102,7 +108,7 @@ struct Blob {
   directory @3 :Bool;
   pinned @4 :Bool;
   name @5 :Text;
-  # As whoever pinned it called it.
+  # The name given when the blob was pinned.
   used @6 :Int64;
-  # When it was used last, in milliseconds from the epoch.
+  # The time of last use, in milliseconds since the epoch.
 }

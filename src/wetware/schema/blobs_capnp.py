@@ -1,6 +1,6 @@
 """Generated from blobs.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Files and directories by the hash of their content, and their way from node to node.
+Content-addressed files and directories, and their transfer between nodes.
 """
 
 # ruff: noqa
@@ -16,9 +16,9 @@ _FILE_ID = 0xd1f0c53b7a2e9b46
 class Manifest_Entry(_rt.StructReader, size=(2, 2), id=0xe8aa96f683d1f24b):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Manifest_Entry_Builder"
-    path: _rt.Text = _rt.at(0, doc="""Names with slashes between them.""")
+    path: _rt.Text = _rt.at(0, doc="""A slash-separated path.""")
     size: _rt.UInt64 = _rt.at(0)
-    pieces: _rt.Data = _rt.at(1, doc="""The BLAKE3 of each piece, 32 bytes.""")
+    pieces: _rt.Data = _rt.at(1, doc="""The BLAKE3 hash of each chunk, 32 bytes each.""")
     executable: _rt.Bool = _rt.at(64)
     directory: _rt.Bool = _rt.at(65)
     @staticmethod
@@ -28,13 +28,15 @@ class Manifest_Entry_Builder(Manifest_Entry, _rt.StructBuilder): __slots__ = ()
 class Manifest_Entry_Promise(_rt.PendingCall[Manifest_Entry]): __slots__ = ()
 
 class Manifest(_rt.StructReader, size=(1, 1), id=0xbc6d5093dccbc89b):
-    """What a blob consists of. Its CID (version 1, codec 0x300b10) is the BLAKE3 of the canonical form of this struct."""
+    """The contents of a blob. Its CID (version 1, codec 0x300b10) is the BLAKE3 hash of this struct's canonical
+    form.
+    """
     __slots__ = ()
     Entry: _rt.TypeAlias = "Manifest_Entry"
     Builder: _rt.TypeAlias = "Manifest_Builder"
-    piece_size: _rt.UInt32 = _rt.at(0, doc="""Bytes of each piece of a file, but of its last one.""")
-    directory: _rt.Bool = _rt.at(32, doc="""Whether it is a directory; else it is one file, without a path.""")
-    entries: _rt.StructList[Manifest_Entry, Manifest_Entry_Builder, Manifest_Entry_Fields] = _rt.at(0, doc="""Files, and directories that are empty: ordered by the names in their paths.""")
+    piece_size: _rt.UInt32 = _rt.at(0, doc="""The size of a chunk in bytes. The last chunk of a file may be shorter.""")
+    directory: _rt.Bool = _rt.at(32, doc="""True for a directory. Otherwise the blob is a single file without a path.""")
+    entries: _rt.StructList[Manifest_Entry, Manifest_Entry_Builder, Manifest_Entry_Fields] = _rt.at(0, doc="""Files and empty directories, sorted by path components.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Manifest_Fields]) -> Manifest_Builder:
         return _rt.new_message(Manifest_Builder, fields)
@@ -110,7 +112,7 @@ class BlobSource_PiecesResults_Builder(BlobSource_PiecesResults, _rt.StructBuild
 class BlobSource_PiecesResults_Promise(_rt.PendingCall[BlobSource_PiecesResults]): __slots__ = ()
 
 class BlobSource(_rt.Client, id=0x87983952b5f85d45):
-    """Whoever has blobs or parts of them: a node, or a client that sends one."""
+    """A provider of blobs or parts of blobs: a node, or a client that uploads one."""
     __slots__ = ()
     ManifestParams: _rt.TypeAlias = "BlobSource_ManifestParams"
     ManifestResults: _rt.TypeAlias = "BlobSource_ManifestResults"
@@ -121,19 +123,20 @@ class BlobSource(_rt.Client, id=0x87983952b5f85d45):
     Server: _rt.TypeAlias = "BlobSource_Server"
     @_rt.method(0)
     def manifest(self, **params: _rt.Unpack[BlobSource_ManifestParams_Fields]) -> BlobSource_ManifestResults_Promise:
-        """The canonical form of a blob's manifest; null where it is not known."""
+        """Return the canonical form of a blob's manifest, or null if the blob is unknown."""
         ...
     @_rt.method(1)
     def held(self, **params: _rt.Unpack[BlobSource_HeldParams_Fields]) -> BlobSource_HeldResults_Promise:
-        """Which pieces are here: all, or those whose bits are set, the lowest bit of each byte first. `owner`: the account
-        whose saved session it is. Between nodes, `holders` are the accounts that hold the blob, `private` means that other
-        accounts cannot read it, and `unclaimed` that an earlier version pinned it without an owner.
+        """Report which chunks are available: `all`, or those set in the bitmap `pieces` (lowest bit of each byte
+        first). If the blob is a saved session, `owner` is its account. Between nodes, `holders` are the accounts
+        that hold the blob, `private` means that other accounts cannot read it, and `unclaimed` means that an
+        earlier version pinned it without an owner.
         """
         ...
     @_rt.method(2)
     def pieces(self, **params: _rt.Unpack[BlobSource_PiecesParams_Fields]) -> BlobSource_PiecesResults_Promise:
-        """Pieces that follow each other, counted through all files of the manifest. At most 1 MiB, or one piece. Fails where
-        one of them is not here.
+        """Return consecutive chunks, numbered across all files of the manifest: at most 1 MiB, or a single chunk.
+        Fails if one of them is missing.
         """
         ...
 class BlobSource_Server(_rt.Server, client=BlobSource):
@@ -349,7 +352,7 @@ class Blobs_MissingResults_Builder(Blobs_MissingResults, _rt.StructBuilder): __s
 class Blobs_MissingResults_Promise(_rt.PendingCall[Blobs_MissingResults]): __slots__ = ()
 
 class Blobs(BlobSource, id=0x801c86cc20e06a2a):
-    """The blobs of a node."""
+    """A node's blob store."""
     __slots__ = ()
     FetchParams: _rt.TypeAlias = "Blobs_FetchParams"
     FetchResults: _rt.TypeAlias = "_rt.Empty"
@@ -376,48 +379,54 @@ class Blobs(BlobSource, id=0x801c86cc20e06a2a):
     Server: _rt.TypeAlias = "Blobs_Server"
     @_rt.method(0)
     def fetch(self, **params: _rt.Unpack[Blobs_FetchParams_Fields]) -> _rt.Empty_Promise:
-        """Have a blob on this node, from `source` and from whichever nodes of the cluster have it. Only what is missing here
-        is sent. `pin` and `name` as for `pin`.
+        """Download a blob to this node, from `source` and from any nodes of the cluster that have it. Only missing
+        chunks are transferred. For `pin` and `name`, see the method `pin`.
         """
         ...
     @_rt.method(1)
     def list(self, **params: _rt.Unpack[Blobs_ListParams_Fields]) -> Blobs_ListResults_Promise:
-        """The blobs that are here, by CID."""
+        """List the blobs on this node, sorted by CID."""
         ...
     @_rt.method(2)
     def pin(self, **params: _rt.Unpack[Blobs_PinParams_Fields]) -> _rt.Empty_Promise:
-        """Keep a blob that is here until it is unpinned. Others make room when the node needs it."""
+        """Retain a local blob until it is unpinned. Unpinned blobs are evicted when the node needs space."""
         ...
     @_rt.method(3)
     def unpin(self, **params: _rt.Unpack[Blobs_UnpinParams_Fields]) -> Blobs_UnpinResults_Promise: ...
     @_rt.method(4)
     def remove(self, **params: _rt.Unpack[Blobs_RemoveParams_Fields]) -> Blobs_RemoveResults_Promise:
-        """Unpin it, and remove it at once. Fails where a program uses it."""
+        """Unpin a blob and delete it immediately. Fails if a program is using it."""
         ...
     @_rt.method(5)
     def read(self, **params: _rt.Unpack[Blobs_ReadParams_Fields]) -> Blobs_ReadResults_Promise:
-        """A part of a file: at most `limit` bytes, or 1 MiB; empty behind its end. `path` is empty for a blob that is a file."""
+        """Read part of a file: at most `limit` bytes, up to 1 MiB; empty past the end. `path` is empty for a
+        single-file blob.
+        """
         ...
     read_ = read
     @_rt.method(6)
     def upload(self) -> Blobs_UploadResults_Promise:
-        """Make a blob of what is written, for programs that do not hash it themselves."""
+        """Create a blob from streamed content, for programs that do not compute the hashes themselves."""
         ...
     @_rt.method(7)
     def directory(self, **params: _rt.Unpack[Blobs_DirectoryParams_Fields]) -> Blobs_DirectoryResults_Promise:
-        """A directory as a volume that programs of this node can be given, to read only. It is fetched as by `fetch`."""
+        """Fetch a directory as `fetch` does, and return it as a read-only volume for programs on this node."""
         ...
     @_rt.method(8)
     def read_only(self) -> Blobs_ReadOnlyResults_Promise:
-        """The same blobs, without `fetch`, `pin`, `unpin`, `remove`, `upload`, and `directory` of what is not here."""
+        """Return a read-only view. It rejects `fetch`, `pin`, `unpin`, `remove` and `upload`, and `directory` for
+        blobs that are not on this node.
+        """
         ...
     @_rt.method(9)
     def only(self, **params: _rt.Unpack[Blobs_OnlyParams_Fields]) -> Blobs_OnlyResults_Promise:
-        """As `readOnly`, with this blob and no other one."""
+        """Like `readOnly`, but restricted to one blob."""
         ...
     @_rt.method(10)
     def missing(self, **params: _rt.Unpack[Blobs_MissingParams_Fields]) -> Blobs_MissingResults_Promise:
-        """Bytes of files that would have to be sent to have the blob with this manifest here: other blobs may have most of it."""
+        """Return how many bytes of file content this node lacks for the blob with this manifest. Chunks that it has
+        from other blobs are not counted.
+        """
         ...
 class Blobs_Server(BlobSource_Server, client=Blobs):
     __slots__ = ()
@@ -498,7 +507,7 @@ class Upload_FinishResults_Builder(Upload_FinishResults, _rt.StructBuilder): __s
 class Upload_FinishResults_Promise(_rt.PendingCall[Upload_FinishResults]): __slots__ = ()
 
 class Upload(_rt.Client, id=0xa30d44a7885852bf):
-    """A blob under way. What was written is dropped with it unless `finish` was called."""
+    """An upload in progress. Releasing it before `finish` discards the content."""
     __slots__ = ()
     FileParams: _rt.TypeAlias = "Upload_FileParams"
     WriteParams: _rt.TypeAlias = "Upload_WriteParams"
@@ -507,7 +516,9 @@ class Upload(_rt.Client, id=0xa30d44a7885852bf):
     Server: _rt.TypeAlias = "Upload_Server"
     @_rt.method(0)
     def file(self, **params: _rt.Unpack[Upload_FileParams_Fields]) -> _rt.Awaitable[None]:
-        """What follows is the content of this file of a directory. Without it, the blob is one file."""
+        """Start a file of a directory; subsequent writes are its content. Without this call, the blob is a single
+        file.
+        """
         ...
     @_rt.method(1)
     def write(self, **params: _rt.Unpack[Upload_WriteParams_Fields]) -> _rt.Awaitable[None]: ...
@@ -535,13 +546,13 @@ class Progress_UpdateParams(_rt.StructReader, size=(2, 0), id=0xe71d8ed3dfe1e148
 class Progress_UpdateParams_Builder(Progress_UpdateParams, _rt.StructBuilder): __slots__ = ()
 
 class Progress(_rt.Client, id=0xd7b22530a3f16e9e):
-    """Told now and then how far a transfer is."""
+    """Receives periodic progress reports for a transfer."""
     __slots__ = ()
     UpdateParams: _rt.TypeAlias = "Progress_UpdateParams"
     Server: _rt.TypeAlias = "Progress_Server"
     @_rt.method(0)
     def update(self, **params: _rt.Unpack[Progress_UpdateParams_Fields]) -> _rt.Awaitable[None]:
-        """Bytes that are here of those that the blob has."""
+        """`done` of the blob's `total` bytes are on the node."""
         ...
 class Progress_Server(_rt.Server, client=Progress):
     __slots__ = ()
@@ -556,8 +567,8 @@ class Blob(_rt.StructReader, size=(3, 2), id=0xb691a7bbd7a37ceb):
     files: _rt.UInt32 = _rt.at(2)
     directory: _rt.Bool = _rt.at(96)
     pinned: _rt.Bool = _rt.at(97)
-    name: _rt.Text = _rt.at(1, doc="""As whoever pinned it called it.""")
-    used: _rt.Int64 = _rt.at(2, doc="""When it was used last, in milliseconds from the epoch.""")
+    name: _rt.Text = _rt.at(1, doc="""The name given when the blob was pinned.""")
+    used: _rt.Int64 = _rt.at(2, doc="""The time of last use, in milliseconds since the epoch.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Blob_Fields]) -> Blob_Builder:
         return _rt.new_message(Blob_Builder, fields)

@@ -1,9 +1,9 @@
 """Generated from capstore.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Capabilities by name.
+The capability store: capabilities registered by name.
 
-Compatible on the wire with the capstore.capnp of the Go middleware Wetware: file id, names, ordinals and
-meanings. What is new stands at the end of each interface.
+Wire-compatible with capstore.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+are the same. Additions come last in each interface.
 """
 
 # ruff: noqa
@@ -65,7 +65,9 @@ class CapStore_GetResults_Pipeline(_rt.Pipeline):
 class CapStore_GetResults_Promise(CapStore_GetResults_Pipeline, _rt.PendingCall[CapStore_GetResults]): __slots__ = ()
 
 class CapStore(_rt.Client, id=0xe2a50b868aef45c6):
-    """The capabilities that a node keeps by name. A name is text of 1 to 255 bytes. A node's store is a `VersionedStore`."""
+    """A node's registry of named capabilities. A name is 1 to 255 bytes of text. Nodes implement
+    `VersionedStore`.
+    """
     __slots__ = ()
     SetParams: _rt.TypeAlias = "CapStore_SetParams"
     SetResults: _rt.TypeAlias = "CapStore_SetResults"
@@ -74,11 +76,11 @@ class CapStore(_rt.Client, id=0xe2a50b868aef45c6):
     Server: _rt.TypeAlias = "CapStore_Server"
     @_rt.method(0)
     def set(self, **params: _rt.Unpack[CapStore_SetParams_Fields]) -> CapStore_SetResults_Promise:
-        """Keep a capability, in the place of one that has the name."""
+        """Store a capability, replacing any entry with the same name."""
         ...
     @_rt.method(1)
     def get(self, **params: _rt.Unpack[CapStore_GetParams_Fields]) -> CapStore_GetResults_Promise:
-        """Fails where there is no such entry, and as `disconnected` where it is lost."""
+        """Fails if the entry does not exist, or with `disconnected` if it is lost."""
         ...
 class CapStore_Server(_rt.Server, client=CapStore):
     __slots__ = ()
@@ -243,9 +245,9 @@ class VersionedStore_WriteOnlyResults_Pipeline(_rt.Pipeline):
 class VersionedStore_WriteOnlyResults_Promise(VersionedStore_WriteOnlyResults_Pipeline, _rt.PendingCall[VersionedStore_WriteOnlyResults]): __slots__ = ()
 
 class VersionedStore(CapStore, id=0xf9f0173385a11449):
-    """Every change of the store gets a revision, which counts up; the version of an entry is the revision at which it
-    was last set. An entry is lost once its provider is gone, or cannot be reached any more: it cannot be got, and
-    makes room where its account has none left.
+    """Each change increments the store's revision. An entry's version is the revision at which it was last set.
+    An entry is lost once its provider has ended or is unreachable. A lost entry cannot be read, and is
+    evicted if its account reaches its quota.
     """
     __slots__ = ()
     Entry: _rt.TypeAlias = "VersionedStore_Entry"
@@ -267,35 +269,37 @@ class VersionedStore(CapStore, id=0xf9f0173385a11449):
     Server: _rt.TypeAlias = "VersionedStore_Server"
     @_rt.method(0)
     def delete(self, **params: _rt.Unpack[VersionedStore_DeleteParams_Fields]) -> VersionedStore_DeleteResults_Promise:
-        """Delete an entry, if it has this version or `version` is 0."""
+        """Delete an entry if it has this version, or unconditionally if `version` is 0."""
         ...
     @_rt.method(1)
     def list(self, **params: _rt.Unpack[VersionedStore_ListParams_Fields]) -> VersionedStore_ListResults_Promise:
-        """The entries whose names begin with `prefix` and stand behind `after`, by name: at most `limit`, or 1000. Changes
-        since the first of several answers are told by `watch`.
+        """List the entries whose names start with `prefix` and sort after `after`, by name: at most `limit`, up to
+        1000. Use `watch` to get the changes made since the first page.
         """
         ...
     @_rt.method(2)
     def compare_and_set(self, **params: _rt.Unpack[VersionedStore_CompareAndSetParams_Fields]) -> VersionedStore_CompareAndSetResults_Promise:
-        """As `set`, if the entry has this version; 0 stands for no entry, or a lost one. The version that it has now."""
+        """Like `set`, but only if the entry has this version; 0 matches a missing or lost entry. Returns the current
+        version.
+        """
         ...
     @_rt.method(3)
     def watch(self, **params: _rt.Unpack[VersionedStore_WatchParams_Fields]) -> VersionedStore_WatchResults_Promise:
-        """What has changed since a revision that `list`, or this, has answered, as soon as there is something: the last state
-        of each entry, oldest first. `relist`: the node does not know the deletions of that time any more.
+        """Wait for changes after a revision returned by `list` or `watch`. Returns the latest state of each changed
+        entry, oldest first. If `relist` is true, the node no longer has the deletions since that revision.
         """
         ...
     @_rt.method(4)
     def namespace(self, **params: _rt.Unpack[VersionedStore_NamespaceParams_Fields]) -> VersionedStore_NamespaceResults_Promise:
-        """The entries whose names begin with `name` and a slash, by the rest of their names. Nothing else can be reached."""
+        """Return a view restricted to the names that start with `name` and a slash, with that prefix removed."""
         ...
     @_rt.method(5)
     def read_only(self) -> VersionedStore_ReadOnlyResults_Promise:
-        """The same store with `get`, `list` and `watch` alone."""
+        """Return a view that allows only `get`, `list` and `watch`."""
         ...
     @_rt.method(6)
     def write_only(self) -> VersionedStore_WriteOnlyResults_Promise:
-        """The same store with `set`, `compareAndSet` and `delete` alone."""
+        """Return a view that allows only `set`, `compareAndSet` and `delete`."""
         ...
 class VersionedStore_Server(CapStore_Server, client=VersionedStore):
     __slots__ = ()

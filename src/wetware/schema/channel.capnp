@@ -1,28 +1,30 @@
 @0x872a451f9aa74ebf;
-# Channels: values from senders to receivers, each to one of them, in order.
+# Channels deliver values in order from senders to receivers. Each value goes to one receiver.
 #
-# Compatible on the wire with the channel.capnp of the Go middleware Wetware: file id, names, ordinals and
-# meanings. What is new stands at the end of each interface.
+# Wire-compatible with channel.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+# are the same. Additions come last in each interface.
 
 interface Closer {
   close @0 ();
-  # No value is sent any more; those in the buffer are still received. Fails where it is closed already.
+  # Reject further sends. Buffered values can still be received. Fails if the channel is already closed.
 }
 
 interface Sender(T) {
   send @0 (value :T) -> ();
-  # Answers when the value is in the buffer, or, where there is none, when a receiver has it. Fails where the channel
-  # is closed; fails as `disconnected` where nobody can receive any more.
+  # Returns when the value is buffered or, on an unbuffered channel, when a receiver has it. Fails if the
+  # channel is closed, or with `disconnected` if no receivers remain.
 }
 
 interface Recver(T) {
   recv @0 () -> (value :T);
-  # The next value. It counts as received when the answer leaves: where the connection is lost then, so is the value.
-  # Fails where the channel is closed and empty; as `disconnected` where nobody can send any more.
+  # Receive the next value, at most once: it counts as delivered when the response is sent, so a connection
+  # failure can lose it. Fails if the channel is closed and empty, or with `disconnected` if no senders
+  # remain.
 
   take @1 () -> (value :T, open :Bool, delivery :Delivery);
-  # The next value, on approval: it returns to its place where `delivery` is let go of, or lost with the connection,
-  # before it was accepted. Not `open`: the channel is closed and empty.
+  # Receive the next value, subject to acknowledgement. The value is requeued at its original position if
+  # `delivery` is released or disconnected before `accept`. `open` is false if the channel is closed and
+  # empty.
 }
 
 interface SendCloser(T) extends(Sender(T), Closer) {
@@ -37,56 +39,57 @@ interface Chan(T) extends(SendCloser(T), Recver(T)) {
 
 interface Delivery {
   accept @0 () -> ();
-  # The value has come: it is this receiver's for good.
+  # Acknowledge the value, which removes it from the channel permanently.
 
   reject @1 () -> ();
-  # The value returns to its place at once, as when this is let go of.
+  # Requeue the value immediately. Releasing this capability has the same effect.
 }
 
 interface Selectable {
-  # What every handle that sends or receives can do, too. No interface extends this one, since Go's generated code
-  # allows no method to be inherited twice.
+  # Implemented by every handle that sends or receives. No interface extends this one, because Go's generated
+  # code does not allow a method to be inherited twice.
 
   select @0 (cases :List(Case), poll :Bool)
       -> (index :UInt32, value :AnyPointer, open :Bool, delivery :Delivery, none :Bool);
-  # Exactly one of the cases happens, as soon as one can; of several that can, any. All channels are of the same host
-  # as this one; else it fails as `unimplemented`. A case that receives answers as `take`.
-  # `poll`: do not wait; the answer is `none` where no case can happen now.
+  # Wait until a case is ready, and perform exactly one. If several are ready, any may be chosen. Fails with
+  # `unimplemented` unless all channels are on the same host as this one. A receive case returns the same
+  # results as `take`. With `poll`, the call does not wait, and sets `none` if no case is ready.
 
   struct Case {
     channel :union {
-      # A handle that permits what is to be done.
+      # A handle that permits the operation.
       receive @0 :Capability;
       send @1 :Capability;
     }
     value @2 :AnyPointer;
-    # What is to be sent.
+    # The value to send.
   }
 }
 
 interface Channels {
-  # Makes channels.
+  # Creates channels.
 
   make @0 (capacity :UInt32) -> (channel :Chan);
-  # A channel whose buffer holds so many values; 0: a sender waits for a receiver. It lives as long as a handle of it
-  # is held.
+  # Create a channel that buffers `capacity` values. With 0, a sender waits for a receiver. The channel exists
+  # until its last handle is released.
 }
 
 interface Receivable {
-  # What every handle that receives can do, too; like `Selectable`, no interface extends it.
+  # Implemented by every handle that receives. As with `Selectable`, no interface extends it.
 
   receiving @0 () -> (receiving :Receiving);
-  # For whoever receives many values: as `Recver.take`, with fewer messages.
+  # Start receiving many values. Equivalent to repeated `Recver.take` calls, but needs fewer messages.
 }
 
 interface Receiving {
-  # One receiver's way to a channel. Values that it has neither accepted nor rejected return to their places when it is
-  # let go of, or lost with the connection.
+  # One receiver's access to a channel. Values that it has neither accepted nor rejected are requeued when
+  # this capability is released or disconnected.
 
   next @0 (number :UInt64, accepted :List(UInt64)) -> (value :AnyPointer, open :Bool);
-  # The next value, on approval, by a number that the caller chooses; the `accepted` ones are the caller's for good.
-  # Not `open`: the channel is closed and empty. Whoever gives this call up says afterwards that it rejects the number.
+  # Acknowledge the values in `accepted`, and receive the next one under a `number` that the caller chooses.
+  # `open` is false if the channel is closed and empty. A caller that cancels this call must then reject the
+  # number.
 
   settle @1 (accepted :List(UInt64), rejected :List(UInt64)) -> ();
-  # Accept and reject values, without a next one. Numbers that name nothing (any more) have no effect.
+  # Accept and reject values without receiving another. Unknown or already settled numbers are ignored.
 }

@@ -1,9 +1,9 @@
 """Generated from channel.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Channels: values from senders to receivers, each to one of them, in order.
+Channels deliver values in order from senders to receivers. Each value goes to one receiver.
 
-Compatible on the wire with the channel.capnp of the Go middleware Wetware: file id, names, ordinals and
-meanings. What is new stands at the end of each interface.
+Wire-compatible with channel.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+are the same. Additions come last in each interface.
 """
 
 # ruff: noqa
@@ -23,7 +23,7 @@ class Closer(_rt.Client, id=0xfad0e4b80d3779c3):
     Server: _rt.TypeAlias = "Closer_Server"
     @_rt.method(0)
     def close(self) -> _rt.Empty_Promise:
-        """No value is sent any more; those in the buffer are still received. Fails where it is closed already."""
+        """Reject further sends. Buffered values can still be received. Fails if the channel is already closed."""
         ...
 class Closer_Server(_rt.Server, client=Closer):
     __slots__ = ()
@@ -46,8 +46,8 @@ class Sender(_rt.Client, id=0xe8bbed1438ea16ee):
     Server: _rt.TypeAlias = "Sender_Server"
     @_rt.method(0)
     def send(self, **params: _rt.Unpack[Sender_SendParams_Fields]) -> _rt.Empty_Promise:
-        """Answers when the value is in the buffer, or, where there is none, when a receiver has it. Fails where the channel
-        is closed; fails as `disconnected` where nobody can receive any more.
+        """Returns when the value is buffered or, on an unbuffered channel, when a receiver has it. Fails if the
+        channel is closed, or with `disconnected` if no receivers remain.
         """
         ...
 class Sender_Server(_rt.Server, client=Sender):
@@ -95,14 +95,16 @@ class Recver(_rt.Client, id=0xdf05a90d671c0c07):
     Server: _rt.TypeAlias = "Recver_Server"
     @_rt.method(0)
     def recv(self) -> Recver_RecvResults_Promise:
-        """The next value. It counts as received when the answer leaves: where the connection is lost then, so is the value.
-        Fails where the channel is closed and empty; as `disconnected` where nobody can send any more.
+        """Receive the next value, at most once: it counts as delivered when the response is sent, so a connection
+        failure can lose it. Fails if the channel is closed and empty, or with `disconnected` if no senders
+        remain.
         """
         ...
     @_rt.method(1)
     def take(self) -> Recver_TakeResults_Promise:
-        """The next value, on approval: it returns to its place where `delivery` is let go of, or lost with the connection,
-        before it was accepted. Not `open`: the channel is closed and empty.
+        """Receive the next value, subject to acknowledgement. The value is requeued at its original position if
+        `delivery` is released or disconnected before `accept`. `open` is false if the channel is closed and
+        empty.
         """
         ...
 class Recver_Server(_rt.Server, client=Recver):
@@ -221,11 +223,11 @@ class Delivery(_rt.Client, id=0xfe732bbfd4923c51):
     Server: _rt.TypeAlias = "Delivery_Server"
     @_rt.method(0)
     def accept(self) -> _rt.Empty_Promise:
-        """The value has come: it is this receiver's for good."""
+        """Acknowledge the value, which removes it from the channel permanently."""
         ...
     @_rt.method(1)
     def reject(self) -> _rt.Empty_Promise:
-        """The value returns to its place at once, as when this is let go of."""
+        """Requeue the value immediately. Releasing this capability has the same effect."""
         ...
 class Delivery_Server(_rt.Server, client=Delivery):
     __slots__ = ()
@@ -235,7 +237,7 @@ class Delivery_Server(_rt.Server, client=Delivery):
     async def reject(self, *, context: _rt.CallContext) -> _rt.Returns[_rt.Empty, _rt.Empty_Fields]: ...
 
 class Selectable_Case_Channel(_rt.StructReader, size=(1, 2), id=0x9dc40c2027c73e1a):
-    """A handle that permits what is to be done."""
+    """A handle that permits the operation."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Selectable_Case_Channel_Builder"
     which: _rt.Which[_rt.Literal["receive", "send", "unknown"]] = _rt.at(0)
@@ -251,8 +253,8 @@ class Selectable_Case(_rt.StructReader, size=(1, 2), id=0x9222071143689b58):
     __slots__ = ()
     Channel: _rt.TypeAlias = "Selectable_Case_Channel"
     Builder: _rt.TypeAlias = "Selectable_Case_Builder"
-    channel: _rt.Group[Selectable_Case_Channel, Selectable_Case_Channel_Builder] = _rt.at(doc="""A handle that permits what is to be done.""")
-    value: _rt.AnyPointer = _rt.at(1, doc="""What is to be sent.""")
+    channel: _rt.Group[Selectable_Case_Channel, Selectable_Case_Channel_Builder] = _rt.at(doc="""A handle that permits the operation.""")
+    value: _rt.AnyPointer = _rt.at(1, doc="""The value to send.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Selectable_Case_Fields]) -> Selectable_Case_Builder:
         return _rt.new_message(Selectable_Case_Builder, fields)
@@ -294,8 +296,8 @@ class Selectable_SelectResults_Pipeline(_rt.Pipeline):
 class Selectable_SelectResults_Promise(Selectable_SelectResults_Pipeline, _rt.PendingCall[Selectable_SelectResults]): __slots__ = ()
 
 class Selectable(_rt.Client, id=0xaf96c264265b57e1):
-    """What every handle that sends or receives can do, too. No interface extends this one, since Go's generated code
-    allows no method to be inherited twice.
+    """Implemented by every handle that sends or receives. No interface extends this one, because Go's generated
+    code does not allow a method to be inherited twice.
     """
     __slots__ = ()
     Case: _rt.TypeAlias = "Selectable_Case"
@@ -304,9 +306,9 @@ class Selectable(_rt.Client, id=0xaf96c264265b57e1):
     Server: _rt.TypeAlias = "Selectable_Server"
     @_rt.method(0)
     def select(self, **params: _rt.Unpack[Selectable_SelectParams_Fields]) -> Selectable_SelectResults_Promise:
-        """Exactly one of the cases happens, as soon as one can; of several that can, any. All channels are of the same host
-        as this one; else it fails as `unimplemented`. A case that receives answers as `take`.
-        `poll`: do not wait; the answer is `none` where no case can happen now.
+        """Wait until a case is ready, and perform exactly one. If several are ready, any may be chosen. Fails with
+        `unimplemented` unless all channels are on the same host as this one. A receive case returns the same
+        results as `take`. With `poll`, the call does not wait, and sets `none` if no case is ready.
         """
         ...
 class Selectable_Server(_rt.Server, client=Selectable):
@@ -339,15 +341,15 @@ class Channels_MakeResults_Pipeline(_rt.Pipeline):
 class Channels_MakeResults_Promise(Channels_MakeResults_Pipeline, _rt.PendingCall[Channels_MakeResults]): __slots__ = ()
 
 class Channels(_rt.Client, id=0xdc4b4c38a2540d08):
-    """Makes channels."""
+    """Creates channels."""
     __slots__ = ()
     MakeParams: _rt.TypeAlias = "Channels_MakeParams"
     MakeResults: _rt.TypeAlias = "Channels_MakeResults"
     Server: _rt.TypeAlias = "Channels_Server"
     @_rt.method(0)
     def make(self, **params: _rt.Unpack[Channels_MakeParams_Fields]) -> Channels_MakeResults_Promise:
-        """A channel whose buffer holds so many values; 0: a sender waits for a receiver. It lives as long as a handle of it
-        is held.
+        """Create a channel that buffers `capacity` values. With 0, a sender waits for a receiver. The channel exists
+        until its last handle is released.
         """
         ...
 class Channels_Server(_rt.Server, client=Channels):
@@ -371,14 +373,14 @@ class Receivable_ReceivingResults_Pipeline(_rt.Pipeline):
 class Receivable_ReceivingResults_Promise(Receivable_ReceivingResults_Pipeline, _rt.PendingCall[Receivable_ReceivingResults]): __slots__ = ()
 
 class Receivable(_rt.Client, id=0xbf6063131c1c626e):
-    """What every handle that receives can do, too; like `Selectable`, no interface extends it."""
+    """Implemented by every handle that receives. As with `Selectable`, no interface extends it."""
     __slots__ = ()
     ReceivingParams: _rt.TypeAlias = "_rt.Empty"
     ReceivingResults: _rt.TypeAlias = "Receivable_ReceivingResults"
     Server: _rt.TypeAlias = "Receivable_Server"
     @_rt.method(0)
     def receiving(self) -> Receivable_ReceivingResults_Promise:
-        """For whoever receives many values: as `Recver.take`, with fewer messages."""
+        """Start receiving many values. Equivalent to repeated `Recver.take` calls, but needs fewer messages."""
         ...
 class Receivable_Server(_rt.Server, client=Receivable):
     __slots__ = ()
@@ -427,8 +429,8 @@ class Receiving_SettleParams_Builder(Receiving_SettleParams, _rt.StructBuilder):
     init_rejected: _rt.InitList[int] = _rt.init("rejected")
 
 class Receiving(_rt.Client, id=0xd6ad8d2f1a0fb471):
-    """One receiver's way to a channel. Values that it has neither accepted nor rejected return to their places when it is
-    let go of, or lost with the connection.
+    """One receiver's access to a channel. Values that it has neither accepted nor rejected are requeued when
+    this capability is released or disconnected.
     """
     __slots__ = ()
     NextParams: _rt.TypeAlias = "Receiving_NextParams"
@@ -438,13 +440,14 @@ class Receiving(_rt.Client, id=0xd6ad8d2f1a0fb471):
     Server: _rt.TypeAlias = "Receiving_Server"
     @_rt.method(0)
     def next(self, **params: _rt.Unpack[Receiving_NextParams_Fields]) -> Receiving_NextResults_Promise:
-        """The next value, on approval, by a number that the caller chooses; the `accepted` ones are the caller's for good.
-        Not `open`: the channel is closed and empty. Whoever gives this call up says afterwards that it rejects the number.
+        """Acknowledge the values in `accepted`, and receive the next one under a `number` that the caller chooses.
+        `open` is false if the channel is closed and empty. A caller that cancels this call must then reject the
+        number.
         """
         ...
     @_rt.method(1)
     def settle(self, **params: _rt.Unpack[Receiving_SettleParams_Fields]) -> _rt.Empty_Promise:
-        """Accept and reject values, without a next one. Numbers that name nothing (any more) have no effect."""
+        """Accept and reject values without receiving another. Unknown or already settled numbers are ignored."""
         ...
 class Receiving_Server(_rt.Server, client=Receiving):
     __slots__ = ()

@@ -1,40 +1,41 @@
 @0xfcf6ac08e448a6ac;
-# Who is in the cluster.
+# Cluster membership.
 #
-# Compatible on the wire with the cluster.capnp of the Go middleware Wetware: file id, names, ordinals and meanings.
+# Wire-compatible with cluster.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+# are the same.
 
 interface Signer {
   sign @0 (challenge :Data) -> (signed :Data);
 }
 
 struct Heartbeat {
-  # What each node publishes again and again.
+  # The record that each node publishes periodically.
 
   ttl @0 :UInt32;
-  # Milliseconds after which it counts as gone.
+  # Milliseconds until the heartbeat expires.
   server @1 :UInt64;
-  # A number drawn at each start of the node.
+  # A random number, chosen each time the node starts.
   host @2 :Text;
   meta @3 :List(Text);
   # "key=value", split at the first "=".
 
   epoch @4 :UInt64;
-  # The boot epoch: higher at each start of the node with this key.
+  # The boot epoch, which increases each time the node with this key starts.
   seq @5 :UInt64;
-  # Counts up within an epoch.
+  # The sequence number within an epoch.
   lag @6 :UInt8;
-  # How late the node runs, by its own word: it is to be given 1 + lag times the usual patience.
+  # How overloaded the node reports itself to be. Peers multiply their timeouts for it by 1 + lag.
 }
 
 interface View {
-  # One node's routing table. Each call sees one state of it.
+  # One node's routing table. Each call sees a consistent state.
 
   lookup @0 (selector :Selector, constraints :List(Constraint)) -> (result :MaybeRecord);
   iter @1 (handler :Handler, selector :Selector, constraints :List(Constraint)) -> ();
   reverse @2 () -> (view :View);
-  # The same in descending order.
+  # Return a view in descending order.
   snapshot @3 () -> (view :View);
-  # A view of the table as it is now, for ever: its calls all see that state.
+  # Return an immutable view of the table's current state.
 
   interface Handler {
     recv @0 (record :Record) -> stream;
@@ -81,22 +82,23 @@ interface View {
 }
 
 struct Challenge {
-  # What a node asks an account to sign at login: it is bound to the channel that both see, and to its two ends.
+  # The data that an account signs to log in. It is bound to the secure channel and to both endpoints.
 
   nonce @0 :Data;
-  # 16 bytes, drawn for this login alone.
+  # 16 random bytes, used for this login only.
   server @1 :Data;
-  # The peer id of the node that asks.
+  # The peer id of the node that issues the challenge.
   client @2 :Data;
   # The peer id at the other end of the channel.
   serverKey @3 :Data;
-  # SHA-256 of the public key, as SubjectPublicKeyInfo, that the node's end of the channel has proved.
+  # The SHA-256 hash of the public key (as SubjectPublicKeyInfo) that authenticated the node's end of the
+  # channel.
   clientKey @4 :Data;
-  # The same of the other end.
+  # The corresponding hash for the client's end.
 }
 
 struct Obituary {
-  # An observer's statement that it has heard nothing of a node since this heartbeat.
+  # An observer's statement that it has not heard from a node since this heartbeat.
 
   peer @0 :Data;
   epoch @1 :UInt64;
@@ -104,7 +106,7 @@ struct Obituary {
 }
 
 struct Gossip {
-  # What nodes tell each other about the membership.
+  # A membership message between nodes.
 
   sender @0 :Data;
   # The peer id of the sending node.
@@ -119,20 +121,20 @@ struct Gossip {
   struct News {
     beats @0 :List(Beat);
     obituaries @1 :List(Data);
-    # Signed envelopes of an `Obituary` each.
+    # Signed envelopes, each containing an `Obituary`.
     spread @2 :Bool;
-    # Whether the receiver is to pass on what is new to it.
+    # Whether the receiver should forward the items that are new to it.
   }
 
   struct Beat {
     signed @0 :Data;
     # The signed envelope of a `Heartbeat`.
     age @1 :UInt32;
-    # Milliseconds since its own node sent it, as far as the sender knows.
+    # The sender's estimate of the heartbeat's age, in milliseconds.
   }
 
   struct Probe {
-    # Asks for a heartbeat of `peer` that is newer than the one named, on behalf of `origin`.
+    # Requests a heartbeat of `peer` that is newer than `epoch` and `seq`, on behalf of `origin`.
 
     peer @0 :Data;
     epoch @1 :UInt64;
@@ -142,16 +144,16 @@ struct Gossip {
 
   struct Digest {
     buckets @0 :List(UInt64);
-    # A hash of the members (peer and epoch) of each part of the key space.
+    # For each bucket of the key space, a hash of its members (peer and epoch).
   }
 
   struct Known {
-    # The members of those parts in which two digests differ.
+    # The members of the buckets in which two digests differ.
 
     buckets @0 :List(UInt16);
     members @1 :List(Member);
     reply @2 :Bool;
-    # Whether this answers another `Known`, and needs none in turn.
+    # True if this is a reply to another `Known`, and so needs no reply itself.
   }
 
   struct Member {

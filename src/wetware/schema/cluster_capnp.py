@@ -1,8 +1,9 @@
 """Generated from cluster.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Who is in the cluster.
+Cluster membership.
 
-Compatible on the wire with the cluster.capnp of the Go middleware Wetware: file id, names, ordinals and meanings.
+Wire-compatible with cluster.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+are the same.
 """
 
 # ruff: noqa
@@ -49,16 +50,16 @@ class Signer_Server(_rt.Server, client=Signer):
     ) -> _rt.Returns[Signer_SignResults, Signer_SignResults_Fields]: ...
 
 class Heartbeat(_rt.StructReader, size=(4, 2), id=0xa97471079836f720):
-    """What each node publishes again and again."""
+    """The record that each node publishes periodically."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Heartbeat_Builder"
-    ttl: _rt.UInt32 = _rt.at(0, doc="""Milliseconds after which it counts as gone.""")
-    server: _rt.UInt64 = _rt.at(1, doc="""A number drawn at each start of the node.""")
+    ttl: _rt.UInt32 = _rt.at(0, doc="""Milliseconds until the heartbeat expires.""")
+    server: _rt.UInt64 = _rt.at(1, doc="""A random number, chosen each time the node starts.""")
     host: _rt.Text = _rt.at(0)
     meta: _rt.TextList = _rt.at(1, doc=""""key=value", split at the first "=".""")
-    epoch: _rt.UInt64 = _rt.at(2, doc="""The boot epoch: higher at each start of the node with this key.""")
-    seq: _rt.UInt64 = _rt.at(3, doc="""Counts up within an epoch.""")
-    lag: _rt.UInt8 = _rt.at(4, doc="""How late the node runs, by its own word: it is to be given 1 + lag times the usual patience.""")
+    epoch: _rt.UInt64 = _rt.at(2, doc="""The boot epoch, which increases each time the node with this key starts.""")
+    seq: _rt.UInt64 = _rt.at(3, doc="""The sequence number within an epoch.""")
+    lag: _rt.UInt8 = _rt.at(4, doc="""How overloaded the node reports itself to be. Peers multiply their timeouts for it by 1 + lag.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Heartbeat_Fields]) -> Heartbeat_Builder:
         return _rt.new_message(Heartbeat_Builder, fields)
@@ -238,7 +239,7 @@ class View_SnapshotResults_Pipeline(_rt.Pipeline):
 class View_SnapshotResults_Promise(View_SnapshotResults_Pipeline, _rt.PendingCall[View_SnapshotResults]): __slots__ = ()
 
 class View(_rt.Client, id=0x8a1df0335afc249a):
-    """One node's routing table. Each call sees one state of it."""
+    """One node's routing table. Each call sees a consistent state."""
     __slots__ = ()
     Handler: _rt.TypeAlias = "View_Handler"
     Selector: _rt.TypeAlias = "View_Selector"
@@ -261,11 +262,11 @@ class View(_rt.Client, id=0x8a1df0335afc249a):
     def iter(self, **params: _rt.Unpack[View_IterParams_Fields]) -> _rt.Empty_Promise: ...
     @_rt.method(2)
     def reverse(self) -> View_ReverseResults_Promise:
-        """The same in descending order."""
+        """Return a view in descending order."""
         ...
     @_rt.method(3)
     def snapshot(self) -> View_SnapshotResults_Promise:
-        """A view of the table as it is now, for ever: its calls all see that state."""
+        """Return an immutable view of the table's current state."""
         ...
 class View_Server(_rt.Server, client=View):
     __slots__ = ()
@@ -289,14 +290,16 @@ class View_Server(_rt.Server, client=View):
     ) -> _rt.Returns[View_SnapshotResults, View_SnapshotResults_Fields]: ...
 
 class Challenge(_rt.StructReader, size=(0, 5), id=0xde8dab6bc3e08ed4):
-    """What a node asks an account to sign at login: it is bound to the channel that both see, and to its two ends."""
+    """The data that an account signs to log in. It is bound to the secure channel and to both endpoints."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Challenge_Builder"
-    nonce: _rt.Data = _rt.at(0, doc="""16 bytes, drawn for this login alone.""")
-    server: _rt.Data = _rt.at(1, doc="""The peer id of the node that asks.""")
+    nonce: _rt.Data = _rt.at(0, doc="""16 random bytes, used for this login only.""")
+    server: _rt.Data = _rt.at(1, doc="""The peer id of the node that issues the challenge.""")
     client: _rt.Data = _rt.at(2, doc="""The peer id at the other end of the channel.""")
-    server_key: _rt.Data = _rt.at(3, doc="""SHA-256 of the public key, as SubjectPublicKeyInfo, that the node's end of the channel has proved.""")
-    client_key: _rt.Data = _rt.at(4, doc="""The same of the other end.""")
+    server_key: _rt.Data = _rt.at(3, doc="""The SHA-256 hash of the public key (as SubjectPublicKeyInfo) that authenticated the node's end of the
+    channel.
+    """)
+    client_key: _rt.Data = _rt.at(4, doc="""The corresponding hash for the client's end.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Challenge_Fields]) -> Challenge_Builder:
         return _rt.new_message(Challenge_Builder, fields)
@@ -304,7 +307,7 @@ class Challenge_Builder(Challenge, _rt.StructBuilder): __slots__ = ()
 class Challenge_Promise(_rt.PendingCall[Challenge]): __slots__ = ()
 
 class Obituary(_rt.StructReader, size=(2, 1), id=0x8f4e577404ef3187):
-    """An observer's statement that it has heard nothing of a node since this heartbeat."""
+    """An observer's statement that it has not heard from a node since this heartbeat."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Obituary_Builder"
     peer: _rt.Data = _rt.at(0)
@@ -320,8 +323,8 @@ class Gossip_News(_rt.StructReader, size=(1, 2), id=0xc07c575bb33963c2):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Gossip_News_Builder"
     beats: _rt.StructList[Gossip_Beat, Gossip_Beat_Builder, Gossip_Beat_Fields] = _rt.at(0)
-    obituaries: _rt.DataList = _rt.at(1, doc="""Signed envelopes of an `Obituary` each.""")
-    spread: _rt.Bool = _rt.at(0, doc="""Whether the receiver is to pass on what is new to it.""")
+    obituaries: _rt.DataList = _rt.at(1, doc="""Signed envelopes, each containing an `Obituary`.""")
+    spread: _rt.Bool = _rt.at(0, doc="""Whether the receiver should forward the items that are new to it.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Gossip_News_Fields]) -> Gossip_News_Builder:
         return _rt.new_message(Gossip_News_Builder, fields)
@@ -335,7 +338,7 @@ class Gossip_Beat(_rt.StructReader, size=(1, 1), id=0xe89fcc4669630e7e):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Gossip_Beat_Builder"
     signed: _rt.Data = _rt.at(0, doc="""The signed envelope of a `Heartbeat`.""")
-    age: _rt.UInt32 = _rt.at(0, doc="""Milliseconds since its own node sent it, as far as the sender knows.""")
+    age: _rt.UInt32 = _rt.at(0, doc="""The sender's estimate of the heartbeat's age, in milliseconds.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Gossip_Beat_Fields]) -> Gossip_Beat_Builder:
         return _rt.new_message(Gossip_Beat_Builder, fields)
@@ -343,7 +346,7 @@ class Gossip_Beat_Builder(Gossip_Beat, _rt.StructBuilder): __slots__ = ()
 class Gossip_Beat_Promise(_rt.PendingCall[Gossip_Beat]): __slots__ = ()
 
 class Gossip_Probe(_rt.StructReader, size=(2, 2), id=0xc7d3a2df34cdc93f):
-    """Asks for a heartbeat of `peer` that is newer than the one named, on behalf of `origin`."""
+    """Requests a heartbeat of `peer` that is newer than `epoch` and `seq`, on behalf of `origin`."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Gossip_Probe_Builder"
     peer: _rt.Data = _rt.at(0)
@@ -359,7 +362,7 @@ class Gossip_Probe_Promise(_rt.PendingCall[Gossip_Probe]): __slots__ = ()
 class Gossip_Digest(_rt.StructReader, size=(0, 1), id=0xa9bf3c20a88c7ed5):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Gossip_Digest_Builder"
-    buckets: _rt.UInt64List = _rt.at(0, doc="""A hash of the members (peer and epoch) of each part of the key space.""")
+    buckets: _rt.UInt64List = _rt.at(0, doc="""For each bucket of the key space, a hash of its members (peer and epoch).""")
     @staticmethod
     def new(**fields: _rt.Unpack[Gossip_Digest_Fields]) -> Gossip_Digest_Builder:
         return _rt.new_message(Gossip_Digest_Builder, fields)
@@ -369,12 +372,12 @@ class Gossip_Digest_Builder(Gossip_Digest, _rt.StructBuilder):
 class Gossip_Digest_Promise(_rt.PendingCall[Gossip_Digest]): __slots__ = ()
 
 class Gossip_Known(_rt.StructReader, size=(1, 2), id=0xfbea9272820fc73c):
-    """The members of those parts in which two digests differ."""
+    """The members of the buckets in which two digests differ."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Gossip_Known_Builder"
     buckets: _rt.UInt16List = _rt.at(0)
     members: _rt.StructList[Gossip_Member, Gossip_Member_Builder, Gossip_Member_Fields] = _rt.at(1)
-    reply: _rt.Bool = _rt.at(0, doc="""Whether this answers another `Known`, and needs none in turn.""")
+    reply: _rt.Bool = _rt.at(0, doc="""True if this is a reply to another `Known`, and so needs no reply itself.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Gossip_Known_Fields]) -> Gossip_Known_Builder:
         return _rt.new_message(Gossip_Known_Builder, fields)
@@ -396,7 +399,7 @@ class Gossip_Member_Builder(Gossip_Member, _rt.StructBuilder): __slots__ = ()
 class Gossip_Member_Promise(_rt.PendingCall[Gossip_Member]): __slots__ = ()
 
 class Gossip(_rt.StructReader, size=(1, 2), id=0xcc65176c16f4a76c):
-    """What nodes tell each other about the membership."""
+    """A membership message between nodes."""
     __slots__ = ()
     News: _rt.TypeAlias = "Gossip_News"
     Beat: _rt.TypeAlias = "Gossip_Beat"

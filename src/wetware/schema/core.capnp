@@ -1,8 +1,8 @@
 @0xe82706a772b0927b;
-# What a guest or a client is given: the session, and the executor in it.
+# The session that a guest or a client receives, and its executor.
 #
-# Compatible on the wire with the core.capnp of the Go middleware Wetware: file id, names, ordinals and
-# meanings. What is new stands at the end of each interface and struct.
+# Wire-compatible with core.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics are
+# the same. Additions come last in each interface and struct.
 
 using CapStore = import "capstore.capnp";
 using Cluster = import "cluster.capnp";
@@ -10,7 +10,7 @@ using Process = import "process.capnp";
 
 interface Terminal {
   login @0 (account :Cluster.Signer) -> (session :Session);
-  # Everything that the account may use. A guest's own host asks for no account.
+  # Return the capabilities granted to the account. A guest needs no account to log in to its own host.
 }
 
 interface PeerLister {
@@ -18,17 +18,17 @@ interface PeerLister {
 }
 
 struct Session {
-  # All of a guest's or a client's authority. What is null was not granted.
+  # All capabilities of a guest or a client. A capability that was not granted is null.
 
   local :group {
     peer @0 :Text;
     # The peer id of the node.
     server @1 :UInt64;
-    # The number that the node drew at its start.
+    # The random number that the node chose when it started.
     host @2 :Text;
-    # The host's name, as its operating system reports it.
+    # The host name, as reported by the operating system.
     revision @7 :UInt16;
-    # What its programs and clients can count on: 0 for nodes that do not tell, 1 with `Process.Info.usage` and with
+    # The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     # `wetware.guest.granted` in Python programs.
   }
 
@@ -36,9 +36,9 @@ struct Session {
   exec @4 :Executor;
   capStore @5 :CapStore.CapStore;
   extra @6 :List(Extra);
-  # Capabilities by name, of any kind.
+  # Additional named capabilities of any type.
   accounts @8 :Capability;
-  # An `accounts.capnp:Accounts` for the account that has logged in. Null for guests, and from older nodes.
+  # An `accounts.capnp:Accounts` for the logged-in account. Null for guests, and from older nodes.
 
   struct Extra {
     name @0 :Text;
@@ -47,69 +47,70 @@ struct Session {
 }
 
 interface Executor {
-  # Runs programs as processes. What is seen through one executor are the holder's own process and those below it,
-  # unless everything was granted.
+  # Runs programs as processes. Only the holder's own process and its descendants are visible through an
+  # executor, unless access to all processes was granted.
 
   exec @0 (session :Session, bytecode :Data, ppid :UInt32, args :List(Text)) -> (process :Process.Process);
-  # Run a program with this session as all of its authority. Its arguments are its pid, its parent's, its CID, then
-  # `args`. A `ppid` of 0, or one that the caller cannot see, means the caller itself. The program starts also where the
-  # call is given up; it then ends with the caller's hold on the executor.
+  # Run a program with only the capabilities in `session`. Its arguments are its pid, its parent's pid, its
+  # CID, then `args`. If `ppid` is 0 or not visible to the caller, the caller is the parent. The program
+  # starts even if the call is cancelled; it then ends when the caller releases the executor.
 
   execCached @1 (session :Session, cid :Data, ppid :UInt32, args :List(Text)) -> (process :Process.Process);
-  # The same for a program of the bytecode cache.
+  # Like `exec`, for a program in the bytecode cache.
 
   ps @2 () -> (procs :List(Process.Info));
-  # The live processes that the caller may see, by pid.
+  # List the live processes visible to the caller, sorted by pid.
 
   bytecodeCache @3 () -> (cache :Process.BytecodeCache);
 
   dialPeer @4 (peerId :Data) -> (session :Session, self :Bool);
-  # The session that another node gives to the caller; `self` and none where the peer is this node. The peer id is
-  # given as its 38 bytes, or as the text of `View.Record.peer`.
+  # Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
+  # null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`.
 
   spawn @5 (request :SpawnRequest) -> (process :Process.Process, isolated :Bool, end :End);
-  # Run a program with arguments as a POSIX program expects them, and with exactly what the request lists. `isolated`
-  # says whether it has an operating-system process of its own: nodes that do not know that request say no. `end`
-  # takes the place of the process where that has ended within `request.soon`.
+  # Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
+  # if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
+  # is set and the process ends quickly, `end` is returned instead of `process`.
 
   find @6 (pid :UInt32) -> (process :Process.Process);
-  # A live process that the caller may see.
+  # Return a live process that is visible to the caller.
 
   narrowed @7 () -> (executor :Executor);
-  # The same executor for somebody who is to reach no more than what is spawned through it.
+  # Return an executor that can access only the processes spawned through it.
 
   introduce @8 (process :Process.Process) -> (capability :Capability);
-  # What the program of a process offers (`Process.bootstrap`), as soon as it does. The process may be one of another
-  # node of the cluster: then the capability is reached from this node over the connection between the two, so that
-  # whoever is given it here needs nobody in between. It does not hold the process.
+  # Wait for the capability that a process provides (`Process.bootstrap`). If the process is on another node
+  # of the cluster, this node connects to the capability directly, so that local holders need no intermediary.
+  # The capability does not keep the process alive.
 
   prepare @9 (cid :Data, source :Process.BytecodeCache) -> (problem :Text);
-  # Have a program fetched and compiled, as for a spawn, so that the spawn will be quick. The problem is why it is
-  # no program that can run here; empty where it can.
+  # Fetch and compile a program in advance, so that a later spawn is fast. `problem` explains why the program
+  # cannot run on this node, and is empty if it can.
 
   ended @10 () -> (procs :List(Process.Info));
-  # The detached processes that have ended, of those that the node remembers and the caller may see, by pid.
+  # List the ended detached processes that the node still has records of and the caller may see, sorted by
+  # pid.
 
   rest @11 (process :Process.Process) -> (state :State);
-  # The state of a Python interpreter that stays, as it will be when it rests next: the caller has it prepare for that
-  # after this answer (`guest/runner/guest.wit`).
+  # Capture the state of a persistent Python interpreter when it next becomes idle. After this call returns,
+  # the caller must make the interpreter call `prepare-rest` (`guest/runner/guest.wit`).
 
   saved @12 (cid :Data) -> (state :State);
-  # A saved session of the caller's account, from this node or another one of its cluster.
+  # Return a saved session of the caller's account, from any node of the cluster.
 }
 
 interface State {
-  # A session of a Python interpreter as it was at one moment. Processes go on from it: `SpawnRequest.state`.
+  # A snapshot of a Python interpreter. To resume a process from it, set `SpawnRequest.state`.
 
   info @0 () -> (memory :UInt64, limits :Limits);
-  # Bytes of its memory, and its limits.
+  # Return its memory size in bytes, and its limits.
 
   keep @1 (copies :UInt32, until :Int64) -> (cid :Data);
-  # Save it for the account that has asked for it, on so many nodes, until that moment: seconds from the epoch, or 0 for
-  # ever. Its name there.
+  # Save the snapshot for the requesting account on `copies` nodes, and return its CID. `until` is the expiry
+  # time in seconds since the epoch, or 0 for no expiry.
 
   forget @2 () -> ();
-  # Remove it from where it was saved. Processes that have gone on from it stay.
+  # Delete the saved snapshot. Processes that were resumed from it keep running.
 }
 
 struct SpawnRequest {
@@ -118,50 +119,52 @@ struct SpawnRequest {
     cid @1 :Data;
   }
   name @2 :Text;
-  # Its argument 0; by default its CID.
+  # The program's argv[0]. Defaults to its CID.
   args @3 :List(Text);
   env @4 :List(Variable);
   session @5 :Session;
-  # Its authority: null for none at all.
+  # The capabilities to grant; null grants none.
 
   stdin @6 :Input;
   stdinContent @7 :Data;
-  # For `content`.
+  # The input, if `stdin` is `content`.
   stdout @8 :Output;
   stderr @9 :Output;
 
   limits @10 :Limits;
   link @11 :Bool;
-  # Link it with the caller before its first instruction.
+  # Link the process to the caller before it executes its first instruction.
   monitor @12 :MonitorHandler;
-  # Told of its end.
+  # Notified when the process ends.
   channel @13 :Channel;
-  # How it sees the connection to its host; by default what its imports say.
+  # How the host connection is presented to the program. By default, this is inferred from its imports.
 
   detached @14 :Bool;
-  # Let it outlive the caller's hold on it. By default a process that was spawned from another node or by a client
-  # ends when neither its `Process` nor the `Executor` is held any more: when the connection is lost, for one.
+  # Keep the process running after the caller releases it. By default, a process spawned by a client or from
+  # another node ends once both its `Process` and the `Executor` are released, for example when the connection
+  # is lost.
   parent @15 :Process.Process;
-  # A process of the same node under which it is to stand; by default the caller, or nobody where that is elsewhere.
+  # The parent, which must be on the same node. Defaults to the caller, or to no parent if the caller is
+  # remote.
   source @16 :Process.BytecodeCache;
-  # Where the bytes of `cid` can be read if the node does not have them.
+  # Where to fetch the program `cid` if the node does not have it.
   dirs @17 :List(Directory);
-  # Its files: none but those.
+  # The only directories that the program can access.
   numbered @18 :Bool;
-  # Its arguments are its pid, its parent's, its CID, then `args`, as with `exec`; `name` is only shown.
+  # Pass the pid, the parent's pid and the CID before `args`, as `exec` does. `name` is then for display only.
   isolated @19 :Bool;
-  # Give it an operating-system process of its own, and a second wall around it.
+  # Run it in its own confined operating-system process, as a second isolation layer.
 
   soon @20 :Bool;
-  # Wait a moment for its end, and answer with that, so that a short run takes one call.
+  # Wait briefly for the process to end and return its result, so that a short run needs only one call.
   state @21 :State;
-  # Go on from there, in place of the beginning of a program.
+  # Resume from this snapshot instead of starting a program.
 
   struct Directory {
     path @0 :Text;
-    # Where the program finds it.
+    # The mount point inside the guest.
     volume @1 :Volume;
-    # One of the node on which the program runs.
+    # A volume of the node on which the program runs.
   }
 
   struct Variable {
@@ -178,11 +181,11 @@ struct SpawnRequest {
   enum Output {
     null @0;
     capture @1;
-    # The last megabyte is kept.
+    # Retain the last megabyte.
     inherit @2;
-    # The caller's own.
+    # Use the caller's stream.
     pipe @3;
-    # All is kept: the program waits while a megabyte waits to be read.
+    # Drop nothing: the program blocks while a megabyte is unread.
   }
 
   enum Channel {
@@ -194,7 +197,7 @@ struct SpawnRequest {
 }
 
 struct End {
-  # The end of a process, with what was not read of its output.
+  # The final state of a process, and its unread output.
 
   info @0 :Process.Info;
   stdout @1 :Data;
@@ -202,21 +205,22 @@ struct End {
 }
 
 interface Volume {
-  # A directory of a node, which whoever holds this may hand to programs of that node. While one may write to it, no
-  # other process is given it, nor what is above or below.
+  # A directory on a node, which the holder can mount in programs on that node. While a process has write
+  # access, no other process can mount the directory, its ancestors or its descendants.
 
   directory @0 (name :Text) -> (volume :Volume);
-  # A directory in it; made when it is first handed to a program that may write.
+  # Return a subdirectory. It is created when it is first mounted with write access.
 
   readOnly @1 () -> (volume :Volume);
-  # The same for programs that are to read only.
+  # Return a read-only view of the volume.
 
   writable @2 () -> (writable :Bool);
-  # Whether programs may write to it.
+  # Return whether programs may write to the volume.
 }
 
 struct Limits {
-  # What a process may use; 0 is the default of the node, which is finite for memory, children and descriptors.
+  # The resource limits of a process. 0 selects the node's default, which is finite for memory, children and
+  # descriptors.
 
   memory @0 :UInt64;
   deadline @1 :Float64;
@@ -228,7 +232,8 @@ struct Limits {
   totalProcesses @6 :UInt32;
   totalMemory @7 :UInt64;
   totalCpu @8 :Float64;
-  # What the process and all below it may use together; 0 is no limit but those of the processes above it.
+  # The `total` limits apply to the process and its descendants together. With 0, only its ancestors' limits
+  # apply.
 }
 
 interface MonitorHandler {
@@ -236,16 +241,16 @@ interface MonitorHandler {
 }
 
 interface ProcessInit {
-  # What a guest bootstraps from its host, which also answers as `Terminal`.
+  # The bootstrap capability that a guest gets from its host. It also implements `Terminal`.
 
   terminal @0 () -> (terminal :Terminal);
   events @1 (handler :Process.Events) -> ();
-  # The guest's handler of pause and resume.
+  # Register the guest's handler for pause and resume events.
 
   provide @2 (capability :Capability) -> ();
-  # The capability that `Process.bootstrap` gives to whoever holds the process; null takes it back.
+  # Set the capability that `Process.bootstrap` returns to holders of the process. Null withdraws it.
 
   process @3 () -> (process :Process.Process);
-  # The process itself: to be linked, watched or paused, by itself or by whomever it hands that to. Whoever has
-  # this has no executor with it: pids that it names are those of the process and of what is below it.
+  # Return the guest's own process, which it or another holder can link, monitor or pause. This does not grant
+  # an executor: pids passed to it can refer only to the process and its descendants.
 }

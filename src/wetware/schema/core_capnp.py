@@ -1,9 +1,9 @@
 """Generated from core.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-What a guest or a client is given: the session, and the executor in it.
+The session that a guest or a client receives, and its executor.
 
-Compatible on the wire with the core.capnp of the Go middleware Wetware: file id, names, ordinals and
-meanings. What is new stands at the end of each interface and struct.
+Wire-compatible with core.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics are
+the same. Additions come last in each interface and struct.
 """
 
 # ruff: noqa
@@ -24,11 +24,11 @@ class SpawnRequest_Input(_rt.CapnpEnum):
 class SpawnRequest_Output(_rt.CapnpEnum):
     NULL = 0
     CAPTURE = 1
-    """The last megabyte is kept."""
+    """Retain the last megabyte."""
     INHERIT = 2
-    """The caller's own."""
+    """Use the caller's stream."""
     PIPE = 3
-    """All is kept: the program waits while a megabyte waits to be read."""
+    """Drop nothing: the program blocks while a megabyte is unread."""
 
 class SpawnRequest_Channel(_rt.CapnpEnum):
     AUTOMATIC = 0
@@ -68,7 +68,7 @@ class Terminal(_rt.Client, id=0xc0c1a3f1fdbabdfd):
     Server: _rt.TypeAlias = "Terminal_Server"
     @_rt.method(0)
     def login(self, **params: _rt.Unpack[Terminal_LoginParams_Fields]) -> Terminal_LoginResults_Promise:
-        """Everything that the account may use. A guest's own host asks for no account."""
+        """Return the capabilities granted to the account. A guest needs no account to log in to its own host."""
         ...
 class Terminal_Server(_rt.Server, client=Terminal):
     __slots__ = ()
@@ -125,15 +125,15 @@ class Session_Local(_rt.StructReader, size=(2, 7), id=0xbce33359b4dd6c02):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Session_Local_Builder"
     peer: _rt.Text = _rt.at(0, doc="""The peer id of the node.""")
-    server: _rt.UInt64 = _rt.at(0, doc="""The number that the node drew at its start.""")
-    host: _rt.Text = _rt.at(1, doc="""The host's name, as its operating system reports it.""")
-    revision: _rt.UInt16 = _rt.at(4, doc="""What its programs and clients can count on: 0 for nodes that do not tell, 1 with `Process.Info.usage` and with
+    server: _rt.UInt64 = _rt.at(0, doc="""The random number that the node chose when it started.""")
+    host: _rt.Text = _rt.at(1, doc="""The host name, as reported by the operating system.""")
+    revision: _rt.UInt16 = _rt.at(4, doc="""The node's feature level. It is 0 for older nodes; 1 adds `Process.Info.usage`, and
     `wetware.guest.granted` in Python programs.
     """)
 class Session_Local_Builder(Session_Local, _rt.StructBuilder): __slots__ = ()
 
 class Session(_rt.StructReader, size=(2, 7), id=0xc65521f186b6e059):
-    """All of a guest's or a client's authority. What is null was not granted."""
+    """All capabilities of a guest or a client. A capability that was not granted is null."""
     __slots__ = ()
     Extra: _rt.TypeAlias = "Session_Extra"
     Local: _rt.TypeAlias = "Session_Local"
@@ -142,8 +142,8 @@ class Session(_rt.StructReader, size=(2, 7), id=0xc65521f186b6e059):
     view: _rt.Interface[cluster_capnp.View, cluster_capnp.View_Server] = _rt.at(2)
     exec: _rt.Interface[Executor, Executor_Server] = _rt.at(3)
     cap_store: _rt.Interface[capstore_capnp.CapStore, capstore_capnp.CapStore_Server] = _rt.at(4)
-    extra: _rt.StructList[Session_Extra, Session_Extra_Builder, Session_Extra_Fields] = _rt.at(5, doc="""Capabilities by name, of any kind.""")
-    accounts: _rt.Capability = _rt.at(6, doc="""An `accounts.capnp:Accounts` for the account that has logged in. Null for guests, and from older nodes.""")
+    extra: _rt.StructList[Session_Extra, Session_Extra_Builder, Session_Extra_Fields] = _rt.at(5, doc="""Additional named capabilities of any type.""")
+    accounts: _rt.Capability = _rt.at(6, doc="""An `accounts.capnp:Accounts` for the logged-in account. Null for guests, and from older nodes.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Session_Fields]) -> Session_Builder:
         return _rt.new_message(Session_Builder, fields)
@@ -431,8 +431,8 @@ class Executor_SavedResults_Pipeline(_rt.Pipeline):
 class Executor_SavedResults_Promise(Executor_SavedResults_Pipeline, _rt.PendingCall[Executor_SavedResults]): __slots__ = ()
 
 class Executor(_rt.Client, id=0x804fe3440f678ff3):
-    """Runs programs as processes. What is seen through one executor are the holder's own process and those below it,
-    unless everything was granted.
+    """Runs programs as processes. Only the holder's own process and its descendants are visible through an
+    executor, unless access to all processes was granted.
     """
     __slots__ = ()
     ExecParams: _rt.TypeAlias = "Executor_ExecParams"
@@ -464,68 +464,70 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     Server: _rt.TypeAlias = "Executor_Server"
     @_rt.method(0)
     def exec(self, **params: _rt.Unpack[Executor_ExecParams_Fields]) -> Executor_ExecResults_Promise:
-        """Run a program with this session as all of its authority. Its arguments are its pid, its parent's, its CID, then
-        `args`. A `ppid` of 0, or one that the caller cannot see, means the caller itself. The program starts also where the
-        call is given up; it then ends with the caller's hold on the executor.
+        """Run a program with only the capabilities in `session`. Its arguments are its pid, its parent's pid, its
+        CID, then `args`. If `ppid` is 0 or not visible to the caller, the caller is the parent. The program
+        starts even if the call is cancelled; it then ends when the caller releases the executor.
         """
         ...
     @_rt.method(1)
     def exec_cached(self, **params: _rt.Unpack[Executor_ExecCachedParams_Fields]) -> Executor_ExecCachedResults_Promise:
-        """The same for a program of the bytecode cache."""
+        """Like `exec`, for a program in the bytecode cache."""
         ...
     @_rt.method(2)
     def ps(self) -> Executor_PsResults_Promise:
-        """The live processes that the caller may see, by pid."""
+        """List the live processes visible to the caller, sorted by pid."""
         ...
     @_rt.method(3)
     def bytecode_cache(self) -> Executor_BytecodeCacheResults_Promise: ...
     @_rt.method(4)
     def dial_peer(self, **params: _rt.Unpack[Executor_DialPeerParams_Fields]) -> Executor_DialPeerResults_Promise:
-        """The session that another node gives to the caller; `self` and none where the peer is this node. The peer id is
-        given as its 38 bytes, or as the text of `View.Record.peer`.
+        """Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
+        null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`.
         """
         ...
     @_rt.method(5)
     def spawn(self, **params: _rt.Unpack[Executor_SpawnParams_Fields]) -> Executor_SpawnResults_Promise:
-        """Run a program with arguments as a POSIX program expects them, and with exactly what the request lists. `isolated`
-        says whether it has an operating-system process of its own: nodes that do not know that request say no. `end`
-        takes the place of the process where that has ended within `request.soon`.
+        """Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
+        if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
+        is set and the process ends quickly, `end` is returned instead of `process`.
         """
         ...
     @_rt.method(6)
     def find(self, **params: _rt.Unpack[Executor_FindParams_Fields]) -> Executor_FindResults_Promise:
-        """A live process that the caller may see."""
+        """Return a live process that is visible to the caller."""
         ...
     @_rt.method(7)
     def narrowed(self) -> Executor_NarrowedResults_Promise:
-        """The same executor for somebody who is to reach no more than what is spawned through it."""
+        """Return an executor that can access only the processes spawned through it."""
         ...
     @_rt.method(8)
     def introduce(self, **params: _rt.Unpack[Executor_IntroduceParams_Fields]) -> Executor_IntroduceResults_Promise:
-        """What the program of a process offers (`Process.bootstrap`), as soon as it does. The process may be one of another
-        node of the cluster: then the capability is reached from this node over the connection between the two, so that
-        whoever is given it here needs nobody in between. It does not hold the process.
+        """Wait for the capability that a process provides (`Process.bootstrap`). If the process is on another node
+        of the cluster, this node connects to the capability directly, so that local holders need no intermediary.
+        The capability does not keep the process alive.
         """
         ...
     @_rt.method(9)
     def prepare(self, **params: _rt.Unpack[Executor_PrepareParams_Fields]) -> Executor_PrepareResults_Promise:
-        """Have a program fetched and compiled, as for a spawn, so that the spawn will be quick. The problem is why it is
-        no program that can run here; empty where it can.
+        """Fetch and compile a program in advance, so that a later spawn is fast. `problem` explains why the program
+        cannot run on this node, and is empty if it can.
         """
         ...
     @_rt.method(10)
     def ended(self) -> Executor_EndedResults_Promise:
-        """The detached processes that have ended, of those that the node remembers and the caller may see, by pid."""
+        """List the ended detached processes that the node still has records of and the caller may see, sorted by
+        pid.
+        """
         ...
     @_rt.method(11)
     def rest(self, **params: _rt.Unpack[Executor_RestParams_Fields]) -> Executor_RestResults_Promise:
-        """The state of a Python interpreter that stays, as it will be when it rests next: the caller has it prepare for that
-        after this answer (`guest/runner/guest.wit`).
+        """Capture the state of a persistent Python interpreter when it next becomes idle. After this call returns,
+        the caller must make the interpreter call `prepare-rest` (`guest/runner/guest.wit`).
         """
         ...
     @_rt.method(12)
     def saved(self, **params: _rt.Unpack[Executor_SavedParams_Fields]) -> Executor_SavedResults_Promise:
-        """A saved session of the caller's account, from this node or another one of its cluster."""
+        """Return a saved session of the caller's account, from any node of the cluster."""
         ...
 class Executor_Server(_rt.Server, client=Executor):
     __slots__ = ()
@@ -619,7 +621,7 @@ class State_KeepResults_Builder(State_KeepResults, _rt.StructBuilder): __slots__
 class State_KeepResults_Promise(_rt.PendingCall[State_KeepResults]): __slots__ = ()
 
 class State(_rt.Client, id=0xcf772c368d7b2587):
-    """A session of a Python interpreter as it was at one moment. Processes go on from it: `SpawnRequest.state`."""
+    """A snapshot of a Python interpreter. To resume a process from it, set `SpawnRequest.state`."""
     __slots__ = ()
     InfoParams: _rt.TypeAlias = "_rt.Empty"
     InfoResults: _rt.TypeAlias = "State_InfoResults"
@@ -630,17 +632,17 @@ class State(_rt.Client, id=0xcf772c368d7b2587):
     Server: _rt.TypeAlias = "State_Server"
     @_rt.method(0)
     def info(self) -> State_InfoResults_Promise:
-        """Bytes of its memory, and its limits."""
+        """Return its memory size in bytes, and its limits."""
         ...
     @_rt.method(1)
     def keep(self, **params: _rt.Unpack[State_KeepParams_Fields]) -> State_KeepResults_Promise:
-        """Save it for the account that has asked for it, on so many nodes, until that moment: seconds from the epoch, or 0 for
-        ever. Its name there.
+        """Save the snapshot for the requesting account on `copies` nodes, and return its CID. `until` is the expiry
+        time in seconds since the epoch, or 0 for no expiry.
         """
         ...
     @_rt.method(2)
     def forget(self) -> _rt.Empty_Promise:
-        """Remove it from where it was saved. Processes that have gone on from it stay."""
+        """Delete the saved snapshot. Processes that were resumed from it keep running."""
         ...
 class State_Server(_rt.Server, client=State):
     __slots__ = ()
@@ -658,8 +660,8 @@ class State_Server(_rt.Server, client=State):
 class SpawnRequest_Directory(_rt.StructReader, size=(0, 2), id=0xab278241866bcfed):
     __slots__ = ()
     Builder: _rt.TypeAlias = "SpawnRequest_Directory_Builder"
-    path: _rt.Text = _rt.at(0, doc="""Where the program finds it.""")
-    volume: _rt.Interface[Volume, Volume_Server] = _rt.at(1, doc="""One of the node on which the program runs.""")
+    path: _rt.Text = _rt.at(0, doc="""The mount point inside the guest.""")
+    volume: _rt.Interface[Volume, Volume_Server] = _rt.at(1, doc="""A volume of the node on which the program runs.""")
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Directory_Fields]) -> SpawnRequest_Directory_Builder:
         return _rt.new_message(SpawnRequest_Directory_Builder, fields)
@@ -698,30 +700,33 @@ class SpawnRequest(_rt.StructReader, size=(2, 12), id=0xf69d33cffa6b4459):
     Program: _rt.TypeAlias = "SpawnRequest_Program"
     Builder: _rt.TypeAlias = "SpawnRequest_Builder"
     program: _rt.Group[SpawnRequest_Program, SpawnRequest_Program_Builder] = _rt.at()
-    name: _rt.Text = _rt.at(1, doc="""Its argument 0; by default its CID.""")
+    name: _rt.Text = _rt.at(1, doc="""The program's argv[0]. Defaults to its CID.""")
     args: _rt.TextList = _rt.at(2)
     env: _rt.StructList[SpawnRequest_Variable, SpawnRequest_Variable_Builder, SpawnRequest_Variable_Fields] = _rt.at(3)
-    session: _rt.Struct[Session, Session_Builder, Session_Fields] = _rt.at(4, doc="""Its authority: null for none at all.""")
+    session: _rt.Struct[Session, Session_Builder, Session_Fields] = _rt.at(4, doc="""The capabilities to grant; null grants none.""")
     has_session = _rt.has("session")
     stdin: _rt.Enum[SpawnRequest_Input] = _rt.at(1)
-    stdin_content: _rt.Data = _rt.at(5, doc="""For `content`.""")
+    stdin_content: _rt.Data = _rt.at(5, doc="""The input, if `stdin` is `content`.""")
     stdout: _rt.Enum[SpawnRequest_Output] = _rt.at(2)
     stderr: _rt.Enum[SpawnRequest_Output] = _rt.at(3)
     limits: _rt.Struct[Limits, Limits_Builder, Limits_Fields] = _rt.at(6)
     has_limits = _rt.has("limits")
-    link: _rt.Bool = _rt.at(64, doc="""Link it with the caller before its first instruction.""")
-    monitor: _rt.Interface[MonitorHandler, MonitorHandler_Server] = _rt.at(7, doc="""Told of its end.""")
-    channel: _rt.Enum[SpawnRequest_Channel] = _rt.at(5, doc="""How it sees the connection to its host; by default what its imports say.""")
-    detached: _rt.Bool = _rt.at(65, doc="""Let it outlive the caller's hold on it. By default a process that was spawned from another node or by a client
-    ends when neither its `Process` nor the `Executor` is held any more: when the connection is lost, for one.
+    link: _rt.Bool = _rt.at(64, doc="""Link the process to the caller before it executes its first instruction.""")
+    monitor: _rt.Interface[MonitorHandler, MonitorHandler_Server] = _rt.at(7, doc="""Notified when the process ends.""")
+    channel: _rt.Enum[SpawnRequest_Channel] = _rt.at(5, doc="""How the host connection is presented to the program. By default, this is inferred from its imports.""")
+    detached: _rt.Bool = _rt.at(65, doc="""Keep the process running after the caller releases it. By default, a process spawned by a client or from
+    another node ends once both its `Process` and the `Executor` are released, for example when the connection
+    is lost.
     """)
-    parent: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(8, doc="""A process of the same node under which it is to stand; by default the caller, or nobody where that is elsewhere.""")
-    source: _rt.Interface[process_capnp.BytecodeCache, process_capnp.BytecodeCache_Server] = _rt.at(9, doc="""Where the bytes of `cid` can be read if the node does not have them.""")
-    dirs: _rt.StructList[SpawnRequest_Directory, SpawnRequest_Directory_Builder, SpawnRequest_Directory_Fields] = _rt.at(10, doc="""Its files: none but those.""")
-    numbered: _rt.Bool = _rt.at(66, doc="""Its arguments are its pid, its parent's, its CID, then `args`, as with `exec`; `name` is only shown.""")
-    isolated: _rt.Bool = _rt.at(67, doc="""Give it an operating-system process of its own, and a second wall around it.""")
-    soon: _rt.Bool = _rt.at(68, doc="""Wait a moment for its end, and answer with that, so that a short run takes one call.""")
-    state: _rt.Interface[State, State_Server] = _rt.at(11, doc="""Go on from there, in place of the beginning of a program.""")
+    parent: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(8, doc="""The parent, which must be on the same node. Defaults to the caller, or to no parent if the caller is
+    remote.
+    """)
+    source: _rt.Interface[process_capnp.BytecodeCache, process_capnp.BytecodeCache_Server] = _rt.at(9, doc="""Where to fetch the program `cid` if the node does not have it.""")
+    dirs: _rt.StructList[SpawnRequest_Directory, SpawnRequest_Directory_Builder, SpawnRequest_Directory_Fields] = _rt.at(10, doc="""The only directories that the program can access.""")
+    numbered: _rt.Bool = _rt.at(66, doc="""Pass the pid, the parent's pid and the CID before `args`, as `exec` does. `name` is then for display only.""")
+    isolated: _rt.Bool = _rt.at(67, doc="""Run it in its own confined operating-system process, as a second isolation layer.""")
+    soon: _rt.Bool = _rt.at(68, doc="""Wait briefly for the process to end and return its result, so that a short run needs only one call.""")
+    state: _rt.Interface[State, State_Server] = _rt.at(11, doc="""Resume from this snapshot instead of starting a program.""")
     @staticmethod
     def new(**fields: _rt.Unpack[SpawnRequest_Fields]) -> SpawnRequest_Builder:
         return _rt.new_message(SpawnRequest_Builder, fields)
@@ -742,7 +747,7 @@ class SpawnRequest_Pipeline(_rt.Pipeline):
 class SpawnRequest_Promise(SpawnRequest_Pipeline, _rt.PendingCall[SpawnRequest]): __slots__ = ()
 
 class End(_rt.StructReader, size=(0, 3), id=0xfb569d6c3afde867):
-    """The end of a process, with what was not read of its output."""
+    """The final state of a process, and its unread output."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "End_Builder"
     info: _rt.Struct[process_capnp.Info, process_capnp.Info_Builder, process_capnp.Info_Fields] = _rt.at(0)
@@ -803,8 +808,8 @@ class Volume_WritableResults_Builder(Volume_WritableResults, _rt.StructBuilder):
 class Volume_WritableResults_Promise(_rt.PendingCall[Volume_WritableResults]): __slots__ = ()
 
 class Volume(_rt.Client, id=0xa44b1f1d1385dce8):
-    """A directory of a node, which whoever holds this may hand to programs of that node. While one may write to it, no
-    other process is given it, nor what is above or below.
+    """A directory on a node, which the holder can mount in programs on that node. While a process has write
+    access, no other process can mount the directory, its ancestors or its descendants.
     """
     __slots__ = ()
     DirectoryParams: _rt.TypeAlias = "Volume_DirectoryParams"
@@ -816,15 +821,15 @@ class Volume(_rt.Client, id=0xa44b1f1d1385dce8):
     Server: _rt.TypeAlias = "Volume_Server"
     @_rt.method(0)
     def directory(self, **params: _rt.Unpack[Volume_DirectoryParams_Fields]) -> Volume_DirectoryResults_Promise:
-        """A directory in it; made when it is first handed to a program that may write."""
+        """Return a subdirectory. It is created when it is first mounted with write access."""
         ...
     @_rt.method(1)
     def read_only(self) -> Volume_ReadOnlyResults_Promise:
-        """The same for programs that are to read only."""
+        """Return a read-only view of the volume."""
         ...
     @_rt.method(2)
     def writable(self) -> Volume_WritableResults_Promise:
-        """Whether programs may write to it."""
+        """Return whether programs may write to the volume."""
         ...
 class Volume_Server(_rt.Server, client=Volume):
     __slots__ = ()
@@ -842,7 +847,9 @@ class Volume_Server(_rt.Server, client=Volume):
     ) -> _rt.Returns[Volume_WritableResults, Volume_WritableResults_Fields]: ...
 
 class Limits(_rt.StructReader, size=(8, 0), id=0x9e2a19844d93b659):
-    """What a process may use; 0 is the default of the node, which is finite for memory, children and descriptors."""
+    """The resource limits of a process. 0 selects the node's default, which is finite for memory, children and
+    descriptors.
+    """
     __slots__ = ()
     Builder: _rt.TypeAlias = "Limits_Builder"
     memory: _rt.UInt64 = _rt.at(0)
@@ -853,7 +860,9 @@ class Limits(_rt.StructReader, size=(8, 0), id=0x9e2a19844d93b659):
     descriptors: _rt.UInt32 = _rt.at(9)
     total_processes: _rt.UInt32 = _rt.at(10)
     total_memory: _rt.UInt64 = _rt.at(6)
-    total_cpu: _rt.Float64 = _rt.at(7, doc="""What the process and all below it may use together; 0 is no limit but those of the processes above it.""")
+    total_cpu: _rt.Float64 = _rt.at(7, doc="""The `total` limits apply to the process and its descendants together. With 0, only its ancestors' limits
+    apply.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[Limits_Fields]) -> Limits_Builder:
         return _rt.new_message(Limits_Builder, fields)
@@ -931,7 +940,7 @@ class ProcessInit_ProcessResults_Pipeline(_rt.Pipeline):
 class ProcessInit_ProcessResults_Promise(ProcessInit_ProcessResults_Pipeline, _rt.PendingCall[ProcessInit_ProcessResults]): __slots__ = ()
 
 class ProcessInit(_rt.Client, id=0x8efe6ee8e0e56459):
-    """What a guest bootstraps from its host, which also answers as `Terminal`."""
+    """The bootstrap capability that a guest gets from its host. It also implements `Terminal`."""
     __slots__ = ()
     TerminalParams: _rt.TypeAlias = "_rt.Empty"
     TerminalResults: _rt.TypeAlias = "ProcessInit_TerminalResults"
@@ -946,16 +955,16 @@ class ProcessInit(_rt.Client, id=0x8efe6ee8e0e56459):
     def terminal(self) -> ProcessInit_TerminalResults_Promise: ...
     @_rt.method(1)
     def events(self, **params: _rt.Unpack[ProcessInit_EventsParams_Fields]) -> _rt.Empty_Promise:
-        """The guest's handler of pause and resume."""
+        """Register the guest's handler for pause and resume events."""
         ...
     @_rt.method(2)
     def provide(self, **params: _rt.Unpack[ProcessInit_ProvideParams_Fields]) -> _rt.Empty_Promise:
-        """The capability that `Process.bootstrap` gives to whoever holds the process; null takes it back."""
+        """Set the capability that `Process.bootstrap` returns to holders of the process. Null withdraws it."""
         ...
     @_rt.method(3)
     def process(self) -> ProcessInit_ProcessResults_Promise:
-        """The process itself: to be linked, watched or paused, by itself or by whomever it hands that to. Whoever has
-        this has no executor with it: pids that it names are those of the process and of what is below it.
+        """Return the guest's own process, which it or another holder can link, monitor or pause. This does not grant
+        an executor: pids passed to it can refer only to the process and its descendants.
         """
         ...
 class ProcessInit_Server(_rt.Server, client=ProcessInit):

@@ -1,6 +1,6 @@
 """Generated from host_object.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Functions and objects of Python, for programs that have no schema of them.
+Calls to Python functions and objects that have no schema.
 """
 
 # ruff: noqa
@@ -38,7 +38,7 @@ class HostObject_CallResults_Builder(HostObject_CallResults, _rt.StructBuilder):
 class HostObject_CallResults_Promise(_rt.PendingCall[HostObject_CallResults]): __slots__ = ()
 
 class HostObject(_rt.Client, id=0xa7080844b48ebfb6):
-    """A function, or an object with methods. What it takes and answers is plain data: JSON in the form of
+    """A function, or an object with methods. Arguments and results are plain data: JSON as defined in
     `wetware/base/plain_data.py`.
     """
     __slots__ = ()
@@ -47,9 +47,10 @@ class HostObject(_rt.Client, id=0xa7080844b48ebfb6):
     Server: _rt.TypeAlias = "HostObject_Server"
     @_rt.method(0)
     def call(self, **params: _rt.Unpack[HostObject_CallParams_Fields]) -> HostObject_CallResults_Promise:
-        """Call the method of this name; the function itself has the empty one. `arguments` is a list of the positional ones
-        and a mapping of those with names. `raised` is empty, or the type of the exception that the caller has caused, which
-        `message` explains. A call that may have been made before has the same `number` as then; most have none.
+        """Call a method, or the function itself if `method` is empty. `arguments` contains a list of positional
+        arguments and a mapping of keyword arguments. If the caller caused an exception, `raised` is its type and
+        `message` its text; otherwise `raised` is empty. `number` is an optional idempotency key, which is the
+        same for each retry of a call.
         """
         ...
 class HostObject_Server(_rt.Server, client=HostObject):

@@ -1,45 +1,45 @@
 @0xbb59054ba43c3861;
-# HTTP requests to the outside.
+# Outbound HTTP requests.
 #
-# Compatible on the wire with the http.capnp of the crawler of the Go middleware Wetware: file id, names, ordinals and
-# meanings. What is new stands at the end of each interface and struct.
+# Wire-compatible with http.capnp of the crawler in the Go middleware Wetware: the file id, names, ordinals
+# and semantics are the same. Additions come last in each interface and struct.
 
 using Tcp = import "tcp.capnp";
 
 interface Requester @0xca2cf5b44093c972 {
-  # Sends requests to the hosts that were granted, and to no others. An answer of any status is a response; a request
-  # that was not answered, or not permitted, is an exception.
+  # Sends requests to the granted hosts only. Any HTTP status is returned as a response. A request that is
+  # denied or gets no response raises an exception.
 
   get @0 (url :Text) -> (response :Response);
-  # Redirects are followed; the response has the whole body.
+  # Follows redirects, and returns the whole body.
 
   post @1 (url :Text, headers :List(Header), body :Data) -> (response :Response);
 
   request @2 (request :Request) -> (response :Response);
-  # Any method; bodies of any length.
+  # Send a request with any method. Bodies can be of any length.
 
   narrowed @3 (hosts :List(Text), methods :List(Text)) -> (requester :Requester, revoker :Tcp.Revoker);
-  # The same for somebody who is to reach no more than these hosts, with no more than these methods; an empty list
-  # narrows nothing.
+  # Return a revocable requester that is restricted to these hosts and methods. An empty list adds no
+  # restriction.
 
   struct Header {
     key @0 :Text;
     value @1 :Text;
     raw @2 :Data;
-    # The value as it was sent, where that is not UTF-8; `value` is then the same in Latin-1.
+    # The original bytes of a value that is not valid UTF-8. `value` then contains them decoded as Latin-1.
   }
 
   struct Response {
     status @0 :UInt32;
     body @1 :Data;
     error @2 :Text;
-    # What went wrong, for a request that `reports`; of others, it is an exception.
+    # The error message, if the request set `reports`. Otherwise errors are raised as exceptions.
 
     headers @3 :List(Header);
     url @4 :Text;
-    # What has answered, after redirects.
+    # The final URL, after redirects.
     rest @5 :Tcp.ByteSource;
-    # What follows `body`; null where that is all.
+    # The remainder of the body; null if `body` is complete.
   }
 
   struct Request {
@@ -48,12 +48,14 @@ interface Requester @0xca2cf5b44093c972 {
     headers @2 :List(Header);
     body @3 :Data;
     source @4 :Tcp.ByteSource;
-    # Where the body is read from, in place of `body`.
+    # A stream to read the body from, instead of `body`.
     redirects @5 :UInt16 = 10;
-    # How many are followed. With 0, a redirect is the response.
+    # The maximum number of redirects to follow. With 0, a redirect is returned as the response.
     seconds @6 :Float64;
-    # The longest that it may take, to the last byte of its answer; 0 is what the grant says, which is also the most.
+    # The timeout, up to the last byte of the response. 0 selects the grant's timeout, which is also the
+    # maximum.
     reports @7 :Bool;
-    # Whether a request that was not answered, or not permitted, has a response, too: a proxy's status, and `error`.
+    # Report a denied or failed request as a response with a proxy-style status and `error`, instead of an
+    # exception.
   }
 }

@@ -1,9 +1,9 @@
 """Generated from http.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-HTTP requests to the outside.
+Outbound HTTP requests.
 
-Compatible on the wire with the http.capnp of the crawler of the Go middleware Wetware: file id, names, ordinals and
-meanings. What is new stands at the end of each interface and struct.
+Wire-compatible with http.capnp of the crawler in the Go middleware Wetware: the file id, names, ordinals
+and semantics are the same. Additions come last in each interface and struct.
 """
 
 # ruff: noqa
@@ -21,7 +21,7 @@ class Requester_Header(_rt.StructReader, size=(0, 3), id=0xaa607977b7d3ba04):
     Builder: _rt.TypeAlias = "Requester_Header_Builder"
     key: _rt.Text = _rt.at(0)
     value: _rt.Text = _rt.at(1)
-    raw: _rt.Data = _rt.at(2, doc="""The value as it was sent, where that is not UTF-8; `value` is then the same in Latin-1.""")
+    raw: _rt.Data = _rt.at(2, doc="""The original bytes of a value that is not valid UTF-8. `value` then contains them decoded as Latin-1.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Requester_Header_Fields]) -> Requester_Header_Builder:
         return _rt.new_message(Requester_Header_Builder, fields)
@@ -33,10 +33,10 @@ class Requester_Response(_rt.StructReader, size=(1, 5), id=0xf9b7d43933d55000):
     Builder: _rt.TypeAlias = "Requester_Response_Builder"
     status: _rt.UInt32 = _rt.at(0)
     body: _rt.Data = _rt.at(0)
-    error: _rt.Text = _rt.at(1, doc="""What went wrong, for a request that `reports`; of others, it is an exception.""")
+    error: _rt.Text = _rt.at(1, doc="""The error message, if the request set `reports`. Otherwise errors are raised as exceptions.""")
     headers: _rt.StructList[Requester_Header, Requester_Header_Builder, Requester_Header_Fields] = _rt.at(2)
-    url: _rt.Text = _rt.at(3, doc="""What has answered, after redirects.""")
-    rest: _rt.Interface[tcp_capnp.ByteSource, tcp_capnp.ByteSource_Server] = _rt.at(4, doc="""What follows `body`; null where that is all.""")
+    url: _rt.Text = _rt.at(3, doc="""The final URL, after redirects.""")
+    rest: _rt.Interface[tcp_capnp.ByteSource, tcp_capnp.ByteSource_Server] = _rt.at(4, doc="""The remainder of the body; null if `body` is complete.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Requester_Response_Fields]) -> Requester_Response_Builder:
         return _rt.new_message(Requester_Response_Builder, fields)
@@ -55,10 +55,14 @@ class Requester_Request(_rt.StructReader, size=(2, 5), id=0x95029bcdd4147621):
     url: _rt.Text = _rt.at(1)
     headers: _rt.StructList[Requester_Header, Requester_Header_Builder, Requester_Header_Fields] = _rt.at(2)
     body: _rt.Data = _rt.at(3)
-    source: _rt.Interface[tcp_capnp.ByteSource, tcp_capnp.ByteSource_Server] = _rt.at(4, doc="""Where the body is read from, in place of `body`.""")
-    redirects: _rt.UInt16 = _rt.at(0, default=10, doc="""How many are followed. With 0, a redirect is the response.""")
-    seconds: _rt.Float64 = _rt.at(1, doc="""The longest that it may take, to the last byte of its answer; 0 is what the grant says, which is also the most.""")
-    reports: _rt.Bool = _rt.at(16, doc="""Whether a request that was not answered, or not permitted, has a response, too: a proxy's status, and `error`.""")
+    source: _rt.Interface[tcp_capnp.ByteSource, tcp_capnp.ByteSource_Server] = _rt.at(4, doc="""A stream to read the body from, instead of `body`.""")
+    redirects: _rt.UInt16 = _rt.at(0, default=10, doc="""The maximum number of redirects to follow. With 0, a redirect is returned as the response.""")
+    seconds: _rt.Float64 = _rt.at(1, doc="""The timeout, up to the last byte of the response. 0 selects the grant's timeout, which is also the
+    maximum.
+    """)
+    reports: _rt.Bool = _rt.at(16, doc="""Report a denied or failed request as a response with a proxy-style status and `error`, instead of an
+    exception.
+    """)
     @staticmethod
     def new(**fields: _rt.Unpack[Requester_Request_Fields]) -> Requester_Request_Builder:
         return _rt.new_message(Requester_Request_Builder, fields)
@@ -181,8 +185,8 @@ class Requester_NarrowedResults_Pipeline(_rt.Pipeline):
 class Requester_NarrowedResults_Promise(Requester_NarrowedResults_Pipeline, _rt.PendingCall[Requester_NarrowedResults]): __slots__ = ()
 
 class Requester(_rt.Client, id=0xca2cf5b44093c972):
-    """Sends requests to the hosts that were granted, and to no others. An answer of any status is a response; a request
-    that was not answered, or not permitted, is an exception.
+    """Sends requests to the granted hosts only. Any HTTP status is returned as a response. A request that is
+    denied or gets no response raises an exception.
     """
     __slots__ = ()
     Header: _rt.TypeAlias = "Requester_Header"
@@ -199,18 +203,18 @@ class Requester(_rt.Client, id=0xca2cf5b44093c972):
     Server: _rt.TypeAlias = "Requester_Server"
     @_rt.method(0)
     def get(self, **params: _rt.Unpack[Requester_GetParams_Fields]) -> Requester_GetResults_Promise:
-        """Redirects are followed; the response has the whole body."""
+        """Follows redirects, and returns the whole body."""
         ...
     @_rt.method(1)
     def post(self, **params: _rt.Unpack[Requester_PostParams_Fields]) -> Requester_PostResults_Promise: ...
     @_rt.method(2)
     def request(self, **params: _rt.Unpack[Requester_RequestParams_Fields]) -> Requester_RequestResults_Promise:
-        """Any method; bodies of any length."""
+        """Send a request with any method. Bodies can be of any length."""
         ...
     @_rt.method(3)
     def narrowed(self, **params: _rt.Unpack[Requester_NarrowedParams_Fields]) -> Requester_NarrowedResults_Promise:
-        """The same for somebody who is to reach no more than these hosts, with no more than these methods; an empty list
-        narrows nothing.
+        """Return a revocable requester that is restricted to these hosts and methods. An empty list adds no
+        restriction.
         """
         ...
 class Requester_Server(_rt.Server, client=Requester):

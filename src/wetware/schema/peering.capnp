@@ -1,5 +1,5 @@
 @0xc5b6a29bd6b1b0e3;
-# What a node gives to the other nodes of its cluster, and to nobody else.
+# The interfaces that a node exposes only to other nodes of its cluster.
 
 using Blobs = import "blobs.capnp";
 using Core = import "core.capnp";
@@ -8,69 +8,72 @@ using Questions = import "questions.capnp";
 using Store = import "store.capnp";
 
 interface Peering {
-  # Given to one node, which is known by its key.
+  # Issued to one peer node, which is identified by its key.
 
   sessionFor @0 (account :Data) -> (session :Core.Session);
-  # The session that the policy of this node allows to an account which the other node introduces.
+  # Return the session that this node's policy grants to an account that the calling node vouches for.
 
   bytecode @1 () -> (cache :Process.BytecodeCache);
-  # The programs that this node has.
+  # Return this node's program cache.
 
   process @2 (reference :Data) -> (id :Int64, pid :UInt32, end :LinkEnd);
-  # A process of this node, by the reference of its `Process.address`, to be linked with one of the other node. For the
-  # node that decides about links between the two: the one whose key is the smaller, as bytes.
+  # Look up a local process by the reference from `Process.address`, to link it to a process of the calling
+  # node. Called by the node that coordinates links between the two: the one with the bytewise smaller key.
 
   decide @3 (reference :Data, linked :Bool, id :Int64, pid :UInt32, end :LinkEnd);
-  # Have a process of this node and one of the other node linked, or not. For the node that does not decide.
+  # Ask this node to link or unlink a local process and a process of the calling node. Called by the node that
+  # does not coordinate links.
   #
-  # `reference`: of this node's process. `id`, `pid`, `end`: of the other node's.
+  # `reference` identifies the local process. `id`, `pid` and `end` describe the calling node's process.
 
   offered @4 (reference :Data) -> (capability :Capability);
-  # What the program of a process of this node offers (`Process.bootstrap`), by the reference of its `Process.address`.
+  # Return the capability that a local process provides (`Process.bootstrap`). `reference` is from
+  # `Process.address`.
 
   blobs @5 () -> (source :Blobs.BlobSource);
-  # The blobs that this node has, to be fetched by their names.
+  # Return a source from which this node's blobs can be fetched by CID.
 
   resume @6 (connection :Data, held :List(UInt32)) -> (found :List(Found));
-  # What programs of this node had given to the other node over a connection that was lost, for as long as this node
-  # keeps it. Other capabilities end with their connection.
+  # Recover the capabilities that local programs exported to the calling node over a lost connection, if this
+  # node still retains them. Other capabilities do not outlive their connection.
   #
-  # `connection`: its name, which the handshake has made. `held`: the capabilities that are still wanted, by their
-  # export ids there. `found`: the same number, in the same order.
+  # `connection` is the id that the handshake derived. `held` lists the export ids that are still needed.
+  # `found` has one entry for each, in the same order.
 
   store @7 () -> (member :Store.Member);
-  # This node's part in the store of the cluster.
+  # Return this node's member of the cluster's key-value store.
 
   questions @8 (account :Data) -> (questions :Questions.Questions);
-  # The questions on this node that ask an account which the other node introduces.
+  # Return this node's approval requests for an account that the calling node vouches for.
 
   struct Found {
     union {
       unknown @0 :Void;
       capability @1 :Capability;
       ended @2 :Void;
-      # The program that has given it has ended.
+      # The program that exported the capability has ended.
     }
   }
 }
 
 interface LinkEnd {
-  # A process, as an end of links with processes of one other node.
+  # A process, as an endpoint for links to processes on one other node.
 
   link @0 (id :Int64, pid :UInt32, witness :Witness) -> (half :Half);
-  # This node's half of a link with a process of the other node. Made at once, in the place of one that there is.
+  # Create this node's half of a link to a remote process. Takes effect immediately, and replaces any existing
+  # half.
 }
 
 interface Witness {
-  # Watches a process. Gives no power over it.
+  # Observes a process without granting control over it.
 
   ended @0 () -> (reason :Process.ExitReason);
-  # Answers when it has ended.
+  # Returns when the process has ended.
 }
 
 interface Half extends(Witness) {
-  # The half of a link that a call has made, and the witness of the process whose end it is.
+  # The half of a link that one `link` call created. It is also a witness of the process at that end.
 
   undo @0 ();
-  # Undo it, at once. No effect where it is not there any more, or another one is in its place.
+  # Remove this half immediately. Has no effect if it was already removed or replaced.
 }

@@ -1,6 +1,6 @@
 """Generated from peering.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-What a node gives to the other nodes of its cluster, and to nobody else.
+The interfaces that a node exposes only to other nodes of its cluster.
 """
 
 # ruff: noqa
@@ -19,7 +19,7 @@ class Peering_Found(_rt.StructReader, size=(1, 1), id=0xdf6cb2d42cd10a2d):
     which: _rt.Which[_rt.Literal["unknown", "capability", "ended", "unknown_"]] = _rt.at(0)
     unknown: _rt.VoidMember = _rt.at(0, 0)
     capability: _rt.Capability = _rt.at(0, 1)
-    ended: _rt.VoidMember = _rt.at(0, 2, doc="""The program that has given it has ended.""")
+    ended: _rt.VoidMember = _rt.at(0, 2, doc="""The program that exported the capability has ended.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Peering_Found_Fields]) -> Peering_Found_Builder:
         return _rt.new_message(Peering_Found_Builder, fields)
@@ -199,7 +199,7 @@ class Peering_QuestionsResults_Pipeline(_rt.Pipeline):
 class Peering_QuestionsResults_Promise(Peering_QuestionsResults_Pipeline, _rt.PendingCall[Peering_QuestionsResults]): __slots__ = ()
 
 class Peering(_rt.Client, id=0x85c191f63af930c8):
-    """Given to one node, which is known by its key."""
+    """Issued to one peer node, which is identified by its key."""
     __slots__ = ()
     Found: _rt.TypeAlias = "Peering_Found"
     SessionForParams: _rt.TypeAlias = "Peering_SessionForParams"
@@ -223,49 +223,52 @@ class Peering(_rt.Client, id=0x85c191f63af930c8):
     Server: _rt.TypeAlias = "Peering_Server"
     @_rt.method(0)
     def session_for(self, **params: _rt.Unpack[Peering_SessionForParams_Fields]) -> Peering_SessionForResults_Promise:
-        """The session that the policy of this node allows to an account which the other node introduces."""
+        """Return the session that this node's policy grants to an account that the calling node vouches for."""
         ...
     @_rt.method(1)
     def bytecode(self) -> Peering_BytecodeResults_Promise:
-        """The programs that this node has."""
+        """Return this node's program cache."""
         ...
     @_rt.method(2)
     def process(self, **params: _rt.Unpack[Peering_ProcessParams_Fields]) -> Peering_ProcessResults_Promise:
-        """A process of this node, by the reference of its `Process.address`, to be linked with one of the other node. For the
-        node that decides about links between the two: the one whose key is the smaller, as bytes.
+        """Look up a local process by the reference from `Process.address`, to link it to a process of the calling
+        node. Called by the node that coordinates links between the two: the one with the bytewise smaller key.
         """
         ...
     @_rt.method(3)
     def decide(self, **params: _rt.Unpack[Peering_DecideParams_Fields]) -> _rt.Empty_Promise:
-        """Have a process of this node and one of the other node linked, or not. For the node that does not decide.
+        """Ask this node to link or unlink a local process and a process of the calling node. Called by the node that
+        does not coordinate links.
 
-        `reference`: of this node's process. `id`, `pid`, `end`: of the other node's.
+        `reference` identifies the local process. `id`, `pid` and `end` describe the calling node's process.
         """
         ...
     @_rt.method(4)
     def offered(self, **params: _rt.Unpack[Peering_OfferedParams_Fields]) -> Peering_OfferedResults_Promise:
-        """What the program of a process of this node offers (`Process.bootstrap`), by the reference of its `Process.address`."""
+        """Return the capability that a local process provides (`Process.bootstrap`). `reference` is from
+        `Process.address`.
+        """
         ...
     @_rt.method(5)
     def blobs(self) -> Peering_BlobsResults_Promise:
-        """The blobs that this node has, to be fetched by their names."""
+        """Return a source from which this node's blobs can be fetched by CID."""
         ...
     @_rt.method(6)
     def resume(self, **params: _rt.Unpack[Peering_ResumeParams_Fields]) -> Peering_ResumeResults_Promise:
-        """What programs of this node had given to the other node over a connection that was lost, for as long as this node
-        keeps it. Other capabilities end with their connection.
+        """Recover the capabilities that local programs exported to the calling node over a lost connection, if this
+        node still retains them. Other capabilities do not outlive their connection.
 
-        `connection`: its name, which the handshake has made. `held`: the capabilities that are still wanted, by their
-        export ids there. `found`: the same number, in the same order.
+        `connection` is the id that the handshake derived. `held` lists the export ids that are still needed.
+        `found` has one entry for each, in the same order.
         """
         ...
     @_rt.method(7)
     def store(self) -> Peering_StoreResults_Promise:
-        """This node's part in the store of the cluster."""
+        """Return this node's member of the cluster's key-value store."""
         ...
     @_rt.method(8)
     def questions(self, **params: _rt.Unpack[Peering_QuestionsParams_Fields]) -> Peering_QuestionsResults_Promise:
-        """The questions on this node that ask an account which the other node introduces."""
+        """Return this node's approval requests for an account that the calling node vouches for."""
         ...
 class Peering_Server(_rt.Server, client=Peering):
     __slots__ = ()
@@ -332,14 +335,16 @@ class LinkEnd_LinkResults_Pipeline(_rt.Pipeline):
 class LinkEnd_LinkResults_Promise(LinkEnd_LinkResults_Pipeline, _rt.PendingCall[LinkEnd_LinkResults]): __slots__ = ()
 
 class LinkEnd(_rt.Client, id=0xf187648128edc7df):
-    """A process, as an end of links with processes of one other node."""
+    """A process, as an endpoint for links to processes on one other node."""
     __slots__ = ()
     LinkParams: _rt.TypeAlias = "LinkEnd_LinkParams"
     LinkResults: _rt.TypeAlias = "LinkEnd_LinkResults"
     Server: _rt.TypeAlias = "LinkEnd_Server"
     @_rt.method(0)
     def link(self, **params: _rt.Unpack[LinkEnd_LinkParams_Fields]) -> LinkEnd_LinkResults_Promise:
-        """This node's half of a link with a process of the other node. Made at once, in the place of one that there is."""
+        """Create this node's half of a link to a remote process. Takes effect immediately, and replaces any existing
+        half.
+        """
         ...
 class LinkEnd_Server(_rt.Server, client=LinkEnd):
     __slots__ = ()
@@ -362,14 +367,14 @@ class Witness_EndedResults_Builder(Witness_EndedResults, _rt.StructBuilder):
 class Witness_EndedResults_Promise(_rt.PendingCall[Witness_EndedResults]): __slots__ = ()
 
 class Witness(_rt.Client, id=0xc6a5b7a5a8f20a37):
-    """Watches a process. Gives no power over it."""
+    """Observes a process without granting control over it."""
     __slots__ = ()
     EndedParams: _rt.TypeAlias = "_rt.Empty"
     EndedResults: _rt.TypeAlias = "Witness_EndedResults"
     Server: _rt.TypeAlias = "Witness_Server"
     @_rt.method(0)
     def ended(self) -> Witness_EndedResults_Promise:
-        """Answers when it has ended."""
+        """Returns when the process has ended."""
         ...
 class Witness_Server(_rt.Server, client=Witness):
     __slots__ = ()
@@ -379,14 +384,14 @@ class Witness_Server(_rt.Server, client=Witness):
     ) -> _rt.Returns[Witness_EndedResults, Witness_EndedResults_Fields]: ...
 
 class Half(Witness, id=0xd6beb3e30a856ae3):
-    """The half of a link that a call has made, and the witness of the process whose end it is."""
+    """The half of a link that one `link` call created. It is also a witness of the process at that end."""
     __slots__ = ()
     UndoParams: _rt.TypeAlias = "_rt.Empty"
     UndoResults: _rt.TypeAlias = "_rt.Empty"
     Server: _rt.TypeAlias = "Half_Server"
     @_rt.method(0)
     def undo(self) -> _rt.Empty_Promise:
-        """Undo it, at once. No effect where it is not there any more, or another one is in its place."""
+        """Remove this half immediately. Has no effect if it was already removed or replaced."""
         ...
 class Half_Server(Witness_Server, client=Half):
     __slots__ = ()

@@ -1,83 +1,86 @@
 @0x9a51e53177277763;
 # Processes, and the bytecode that they run.
 #
-# Compatible on the wire with the process.capnp of the Go middleware Wetware: file id, names, ordinals and
-# meanings. What is new stands at the end of each interface and struct.
+# Wire-compatible with process.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+# are the same. Additions come last in each interface and struct.
 
 interface BytecodeCache {
-  # Programs by their CID (version 1, codec 0x7e4, BLAKE3-512).
+  # A cache of programs, indexed by CID (version 1, codec 0x7e4, BLAKE3-512).
 
   put @0 (bytecode :Data) -> (cid :Data);
-  # Keep a program; its CID.
+  # Store a program and return its CID.
 
   get @1 (cid :Data) -> (bytecode :Data);
-  # A program; null where it is not kept.
+  # Return a program, or null if it is not cached.
 
   has @2 (cid :Data) -> (has :Bool);
-  # Whether a program is kept, without moving it.
+  # Return whether a program is cached, without transferring it.
 
   part @3 (cid :Data, offset :UInt64, limit :UInt32) -> (chunk :Data, size :UInt64);
-  # A part of a program: at most `limit` bytes from `offset` on. `size` is that of the whole; 0 where it is not kept.
+  # Read at most `limit` bytes of a program, starting at `offset`. `size` is its total size, or 0 if it is not
+  # cached.
 }
 
 interface Process {
-  # A running program, or one that has ended: then everything is answered at once.
+  # A running or ended process. Once it has ended, all calls return immediately.
 
   wait @0 () -> (exitCode :UInt32);
-  # Wait for its end: its own exit code, or the number of its reason (0xffffffff killed, 0xefffffff deadline,
-  # 0xdfffffff trapped, 0xcfffffff another limit, 0xbfffffff its node was lost).
+  # Wait for the process to end. Returns its exit code, or a code for the reason: 0xffffffff killed,
+  # 0xefffffff deadline exceeded, 0xdfffffff trapped, 0xcfffffff another limit exceeded, 0xbfffffff node lost.
 
   kill @1 () -> ();
-  # End it, and all below it. No effect on one that has ended.
+  # Kill the process and its descendants. Has no effect if it has already ended.
 
   link @2 (other :Process, roundtrip :Bool) -> ();
-  # The end of either ends the other. `roundtrip` says that the other side has linked already.
+  # Link two processes, so that when one ends, so does the other. `roundtrip` means that the other side is
+  # already linked.
 
   unlink @3 (other :Process, roundtrip :Bool) -> ();
-  # Undo `link`. No effect where there is no link.
+  # Undo `link`. Has no effect if the processes are not linked.
 
   linkLocal @4 (other :UInt32) -> ();
   unlinkLocal @5 (other :UInt32) -> ();
-  # The same by the pid of a process of the same executor, among those that the caller may see.
+  # Like `link` and `unlink`, given the pid of a process of the same executor that is visible to the caller.
 
   monitor @6 () -> (event :Text);
-  # Wait until it has ended and released everything; why it ended, in words.
+  # Wait until the process has ended and released its resources. Returns a human-readable reason.
 
   pause @7 () -> ();
   resume @8 () -> ();
-  # By its own handler (`Events`) if it has one, else by the scheduler's hand.
+  # `pause` and `resume` call the guest's `Events` handler if it has one. Otherwise the scheduler performs
+  # them.
 
   id @9 () -> (id :Int64);
-  # A number that is unique in the whole cluster, drawn at its spawn.
+  # Return the process's cluster-wide unique id, chosen randomly at spawn.
 
   info @10 () -> (info :Info);
-  # What can be told of it now.
+  # Return the current state of the process.
 
   reason @11 () -> (reason :ExitReason);
-  # As `monitor`, with a reason for programs to read.
+  # Like `monitor`, but returns a structured reason.
 
   suspend @12 () -> ();
-  # Pause by the scheduler's hand in any case.
+  # Pause the process in the scheduler, even if it has a handler.
 
   writeStdin @13 (content :Data) -> stream;
   closeStdin @14 () -> ();
-  # The writing end of its stdin, if it was spawned with a pipe.
+  # `writeStdin` and `closeStdin` require that the process was spawned with a pipe as stdin.
 
   readStdout @15 (limit :UInt32) -> (content :Data);
   readStderr @16 (limit :UInt32) -> (content :Data);
-  # What it wrote, if it was spawned with a capture: at least one byte, at most `limit`; empty at the end.
+  # Read captured output: 1 to `limit` bytes, or none at the end of the stream.
 
   bootstrap @17 () -> (capability :Capability);
-  # The capability that the program offers to whoever holds its process (`ProcessInit.provide`), as soon as it does.
-  # Fails as `disconnected` once the process has ended, and says why it did.
+  # Wait for the capability that the program provides to holders of its process (`ProcessInit.provide`). Once
+  # the process has ended, fails with `disconnected` and the exit reason.
 
   address @18 () -> (node :Data, reference :Data, pid :UInt32);
-  # The peer id of its node, and a secret by which that node's peers in the cluster find the process: whoever may
-  # ask holds the process anyway. No peer id where the node is in no cluster.
+  # Return the node's peer id, and a secret with which other nodes can look up the process. This grants
+  # nothing new, since the caller already holds the process. `node` is empty if the node is not in a cluster.
 
   log @19 (stderr :Bool, offset :UInt64, limit :UInt32, wait :Bool) -> (content :Data, offset :UInt64, ended :Bool);
-  # What is kept of its output, if it was spawned with a capture, from an offset on, without taking it away. `wait`
-  # waits where there is nothing yet. `ended` says that nothing follows, ever.
+  # Read captured output from `offset` without consuming it. With `wait`, block until output is available.
+  # `ended` is true if no more output will follow.
 }
 
 struct Info {
@@ -85,37 +88,37 @@ struct Info {
   ppid @1 :UInt32;
   cid @2 :Data;
   argv @3 :List(Text);
-  # The arguments after its name.
+  # The arguments, without the program name.
   time @4 :Int64;
-  # Milliseconds from the epoch to its spawn.
+  # The spawn time, in milliseconds since the epoch.
 
   state @5 :State;
   name @6 :Text;
   cpu @7 :Float64;
-  # Seconds of processor time.
+  # CPU time in seconds.
   memory @8 :UInt64;
   # Bytes.
   output @9 :UInt64;
   # Bytes written to stdout and stderr.
   reason @10 :ExitReason;
-  # Null while it lives.
+  # Null until the process has ended.
   node @11 :Text;
-  # The peer id of its node; empty where that is in no cluster.
+  # The peer id of its node; empty if the node is not in a cluster.
   usage @12 :Usage;
-  # What it and all below it have used. Null in listings, and from older nodes.
+  # The total usage of the process and its descendants. Null in listings, and from older nodes.
 }
 
 struct Usage {
   cpu @0 :Float64;
-  # Seconds of processor time.
+  # CPU time in seconds.
   memory @1 :UInt64;
-  # The most bytes at one time.
+  # Peak memory in bytes.
   calls @2 :UInt64;
-  # Calls of capabilities, but for HTTP.
+  # Capability calls, excluding HTTP.
   requests @3 :UInt64;
   # HTTP requests that were sent.
   bytes @4 :UInt64;
-  # Through capabilities and sockets, both ways.
+  # Bytes sent and received through capabilities and sockets.
 }
 
 enum State {
@@ -132,14 +135,14 @@ struct ExitReason {
   union {
     exited @0 :UInt32;
     killed @1 :UInt32;
-    # By the end of this parent; 0 where it was asked for.
+    # The pid of the parent whose exit killed the process, or 0 if it was killed on request.
     shutdown @2 :Void;
     linked :group {
       origin @3 :Text;
       via @4 :Text;
-      # A pid, or `pid@peer id` for a process of another node than the one that answers.
+      # A pid, or `pid@peer id` for a process that is not on the responding node.
       lost @11 :Bool;
-      # Whether the origin's node was lost, and not the process known to have ended.
+      # True if the origin's node was lost, so that the process itself is not known to have ended.
     }
     limit :group {
       which @5 :Text;
@@ -153,7 +156,7 @@ struct ExitReason {
 }
 
 interface Events {
-  # What a guest offers to be told; each returns when the program has taken notice.
+  # A guest's event handler. Each call returns once the program has handled the event.
 
   pause @0 () -> ();
   resume @1 () -> ();

@@ -2,8 +2,8 @@
 
 Processes, and the bytecode that they run.
 
-Compatible on the wire with the process.capnp of the Go middleware Wetware: file id, names, ordinals and
-meanings. What is new stands at the end of each interface and struct.
+Wire-compatible with process.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+are the same. Additions come last in each interface and struct.
 """
 
 # ruff: noqa
@@ -105,7 +105,7 @@ class BytecodeCache_PartResults_Builder(BytecodeCache_PartResults, _rt.StructBui
 class BytecodeCache_PartResults_Promise(_rt.PendingCall[BytecodeCache_PartResults]): __slots__ = ()
 
 class BytecodeCache(_rt.Client, id=0xe64ce403f6090174):
-    """Programs by their CID (version 1, codec 0x7e4, BLAKE3-512)."""
+    """A cache of programs, indexed by CID (version 1, codec 0x7e4, BLAKE3-512)."""
     __slots__ = ()
     PutParams: _rt.TypeAlias = "BytecodeCache_PutParams"
     PutResults: _rt.TypeAlias = "BytecodeCache_PutResults"
@@ -118,19 +118,21 @@ class BytecodeCache(_rt.Client, id=0xe64ce403f6090174):
     Server: _rt.TypeAlias = "BytecodeCache_Server"
     @_rt.method(0)
     def put(self, **params: _rt.Unpack[BytecodeCache_PutParams_Fields]) -> BytecodeCache_PutResults_Promise:
-        """Keep a program; its CID."""
+        """Store a program and return its CID."""
         ...
     @_rt.method(1)
     def get(self, **params: _rt.Unpack[BytecodeCache_GetParams_Fields]) -> BytecodeCache_GetResults_Promise:
-        """A program; null where it is not kept."""
+        """Return a program, or null if it is not cached."""
         ...
     @_rt.method(2)
     def has(self, **params: _rt.Unpack[BytecodeCache_HasParams_Fields]) -> BytecodeCache_HasResults_Promise:
-        """Whether a program is kept, without moving it."""
+        """Return whether a program is cached, without transferring it."""
         ...
     @_rt.method(3)
     def part(self, **params: _rt.Unpack[BytecodeCache_PartParams_Fields]) -> BytecodeCache_PartResults_Promise:
-        """A part of a program: at most `limit` bytes from `offset` on. `size` is that of the whole; 0 where it is not kept."""
+        """Read at most `limit` bytes of a program, starting at `offset`. `size` is its total size, or 0 if it is not
+        cached.
+        """
         ...
 class BytecodeCache_Server(_rt.Server, client=BytecodeCache):
     __slots__ = ()
@@ -342,7 +344,7 @@ class Process_LogResults_Builder(Process_LogResults, _rt.StructBuilder): __slots
 class Process_LogResults_Promise(_rt.PendingCall[Process_LogResults]): __slots__ = ()
 
 class Process(_rt.Client, id=0xda23f0d3a8250633):
-    """A running program, or one that has ended: then everything is answered at once."""
+    """A running or ended process. Once it has ended, all calls return immediately."""
     __slots__ = ()
     WaitParams: _rt.TypeAlias = "_rt.Empty"
     WaitResults: _rt.TypeAlias = "Process_WaitResults"
@@ -386,82 +388,86 @@ class Process(_rt.Client, id=0xda23f0d3a8250633):
     Server: _rt.TypeAlias = "Process_Server"
     @_rt.method(0)
     def wait(self) -> Process_WaitResults_Promise:
-        """Wait for its end: its own exit code, or the number of its reason (0xffffffff killed, 0xefffffff deadline,
-        0xdfffffff trapped, 0xcfffffff another limit, 0xbfffffff its node was lost).
+        """Wait for the process to end. Returns its exit code, or a code for the reason: 0xffffffff killed,
+        0xefffffff deadline exceeded, 0xdfffffff trapped, 0xcfffffff another limit exceeded, 0xbfffffff node lost.
         """
         ...
     @_rt.method(1)
     def kill(self) -> _rt.Empty_Promise:
-        """End it, and all below it. No effect on one that has ended."""
+        """Kill the process and its descendants. Has no effect if it has already ended."""
         ...
     @_rt.method(2)
     def link(self, **params: _rt.Unpack[Process_LinkParams_Fields]) -> _rt.Empty_Promise:
-        """The end of either ends the other. `roundtrip` says that the other side has linked already."""
+        """Link two processes, so that when one ends, so does the other. `roundtrip` means that the other side is
+        already linked.
+        """
         ...
     @_rt.method(3)
     def unlink(self, **params: _rt.Unpack[Process_UnlinkParams_Fields]) -> _rt.Empty_Promise:
-        """Undo `link`. No effect where there is no link."""
+        """Undo `link`. Has no effect if the processes are not linked."""
         ...
     @_rt.method(4)
     def link_local(self, **params: _rt.Unpack[Process_LinkLocalParams_Fields]) -> _rt.Empty_Promise: ...
     @_rt.method(5)
     def unlink_local(self, **params: _rt.Unpack[Process_UnlinkLocalParams_Fields]) -> _rt.Empty_Promise:
-        """The same by the pid of a process of the same executor, among those that the caller may see."""
+        """Like `link` and `unlink`, given the pid of a process of the same executor that is visible to the caller."""
         ...
     @_rt.method(6)
     def monitor(self) -> Process_MonitorResults_Promise:
-        """Wait until it has ended and released everything; why it ended, in words."""
+        """Wait until the process has ended and released its resources. Returns a human-readable reason."""
         ...
     @_rt.method(7)
     def pause(self) -> _rt.Empty_Promise: ...
     @_rt.method(8)
     def resume(self) -> _rt.Empty_Promise:
-        """By its own handler (`Events`) if it has one, else by the scheduler's hand."""
+        """`pause` and `resume` call the guest's `Events` handler if it has one. Otherwise the scheduler performs
+        them.
+        """
         ...
     @_rt.method(9)
     def id(self) -> Process_IdResults_Promise:
-        """A number that is unique in the whole cluster, drawn at its spawn."""
+        """Return the process's cluster-wide unique id, chosen randomly at spawn."""
         ...
     @_rt.method(10)
     def info(self) -> Process_InfoResults_Promise:
-        """What can be told of it now."""
+        """Return the current state of the process."""
         ...
     @_rt.method(11)
     def reason(self) -> Process_ReasonResults_Promise:
-        """As `monitor`, with a reason for programs to read."""
+        """Like `monitor`, but returns a structured reason."""
         ...
     @_rt.method(12)
     def suspend(self) -> _rt.Empty_Promise:
-        """Pause by the scheduler's hand in any case."""
+        """Pause the process in the scheduler, even if it has a handler."""
         ...
     @_rt.method(13)
     def write_stdin(self, **params: _rt.Unpack[Process_WriteStdinParams_Fields]) -> _rt.Awaitable[None]: ...
     @_rt.method(14)
     def close_stdin(self) -> _rt.Empty_Promise:
-        """The writing end of its stdin, if it was spawned with a pipe."""
+        """`writeStdin` and `closeStdin` require that the process was spawned with a pipe as stdin."""
         ...
     @_rt.method(15)
     def read_stdout(self, **params: _rt.Unpack[Process_ReadStdoutParams_Fields]) -> Process_ReadStdoutResults_Promise: ...
     @_rt.method(16)
     def read_stderr(self, **params: _rt.Unpack[Process_ReadStderrParams_Fields]) -> Process_ReadStderrResults_Promise:
-        """What it wrote, if it was spawned with a capture: at least one byte, at most `limit`; empty at the end."""
+        """Read captured output: 1 to `limit` bytes, or none at the end of the stream."""
         ...
     @_rt.method(17)
     def bootstrap(self) -> Process_BootstrapResults_Promise:
-        """The capability that the program offers to whoever holds its process (`ProcessInit.provide`), as soon as it does.
-        Fails as `disconnected` once the process has ended, and says why it did.
+        """Wait for the capability that the program provides to holders of its process (`ProcessInit.provide`). Once
+        the process has ended, fails with `disconnected` and the exit reason.
         """
         ...
     @_rt.method(18)
     def address(self) -> Process_AddressResults_Promise:
-        """The peer id of its node, and a secret by which that node's peers in the cluster find the process: whoever may
-        ask holds the process anyway. No peer id where the node is in no cluster.
+        """Return the node's peer id, and a secret with which other nodes can look up the process. This grants
+        nothing new, since the caller already holds the process. `node` is empty if the node is not in a cluster.
         """
         ...
     @_rt.method(19)
     def log(self, **params: _rt.Unpack[Process_LogParams_Fields]) -> Process_LogResults_Promise:
-        """What is kept of its output, if it was spawned with a capture, from an offset on, without taking it away. `wait`
-        waits where there is nothing yet. `ended` says that nothing follows, ever.
+        """Read captured output from `offset` without consuming it. With `wait`, block until output is available.
+        `ended` is true if no more output will follow.
         """
         ...
 class Process_Server(_rt.Server, client=Process):
@@ -541,17 +547,17 @@ class Info(_rt.StructReader, size=(6, 6), id=0xc3153fa5a13d8a26):
     pid: _rt.UInt32 = _rt.at(0)
     ppid: _rt.UInt32 = _rt.at(1)
     cid: _rt.Data = _rt.at(0)
-    argv: _rt.TextList = _rt.at(1, doc="""The arguments after its name.""")
-    time: _rt.Int64 = _rt.at(1, doc="""Milliseconds from the epoch to its spawn.""")
+    argv: _rt.TextList = _rt.at(1, doc="""The arguments, without the program name.""")
+    time: _rt.Int64 = _rt.at(1, doc="""The spawn time, in milliseconds since the epoch.""")
     state: _rt.Enum[State] = _rt.at(8)
     name: _rt.Text = _rt.at(2)
-    cpu: _rt.Float64 = _rt.at(3, doc="""Seconds of processor time.""")
+    cpu: _rt.Float64 = _rt.at(3, doc="""CPU time in seconds.""")
     memory: _rt.UInt64 = _rt.at(4, doc="""Bytes.""")
     output: _rt.UInt64 = _rt.at(5, doc="""Bytes written to stdout and stderr.""")
-    reason: _rt.Struct[ExitReason, ExitReason_Builder, ExitReason_Fields] = _rt.at(3, doc="""Null while it lives.""")
+    reason: _rt.Struct[ExitReason, ExitReason_Builder, ExitReason_Fields] = _rt.at(3, doc="""Null until the process has ended.""")
     has_reason = _rt.has("reason")
-    node: _rt.Text = _rt.at(4, doc="""The peer id of its node; empty where that is in no cluster.""")
-    usage: _rt.Struct[Usage, Usage_Builder, Usage_Fields] = _rt.at(5, doc="""What it and all below it have used. Null in listings, and from older nodes.""")
+    node: _rt.Text = _rt.at(4, doc="""The peer id of its node; empty if the node is not in a cluster.""")
+    usage: _rt.Struct[Usage, Usage_Builder, Usage_Fields] = _rt.at(5, doc="""The total usage of the process and its descendants. Null in listings, and from older nodes.""")
     has_usage = _rt.has("usage")
     @staticmethod
     def new(**fields: _rt.Unpack[Info_Fields]) -> Info_Builder:
@@ -566,11 +572,11 @@ class Info_Promise(_rt.PendingCall[Info]): __slots__ = ()
 class Usage(_rt.StructReader, size=(5, 0), id=0xcf89bbaec3905986):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Usage_Builder"
-    cpu: _rt.Float64 = _rt.at(0, doc="""Seconds of processor time.""")
-    memory: _rt.UInt64 = _rt.at(1, doc="""The most bytes at one time.""")
-    calls: _rt.UInt64 = _rt.at(2, doc="""Calls of capabilities, but for HTTP.""")
+    cpu: _rt.Float64 = _rt.at(0, doc="""CPU time in seconds.""")
+    memory: _rt.UInt64 = _rt.at(1, doc="""Peak memory in bytes.""")
+    calls: _rt.UInt64 = _rt.at(2, doc="""Capability calls, excluding HTTP.""")
     requests: _rt.UInt64 = _rt.at(3, doc="""HTTP requests that were sent.""")
-    bytes: _rt.UInt64 = _rt.at(4, doc="""Through capabilities and sockets, both ways.""")
+    bytes: _rt.UInt64 = _rt.at(4, doc="""Bytes sent and received through capabilities and sockets.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Usage_Fields]) -> Usage_Builder:
         return _rt.new_message(Usage_Builder, fields)
@@ -581,8 +587,8 @@ class ExitReason_Linked(_rt.StructReader, size=(3, 2), id=0xe639f2584b68cefb):
     __slots__ = ()
     Builder: _rt.TypeAlias = "ExitReason_Linked_Builder"
     origin: _rt.Text = _rt.at(0)
-    via: _rt.Text = _rt.at(1, doc="""A pid, or `pid@peer id` for a process of another node than the one that answers.""")
-    lost: _rt.Bool = _rt.at(0, doc="""Whether the origin's node was lost, and not the process known to have ended.""")
+    via: _rt.Text = _rt.at(1, doc="""A pid, or `pid@peer id` for a process that is not on the responding node.""")
+    lost: _rt.Bool = _rt.at(0, doc="""True if the origin's node was lost, so that the process itself is not known to have ended.""")
 class ExitReason_Linked_Builder(ExitReason_Linked, _rt.StructBuilder): __slots__ = ()
 
 class ExitReason_Limit(_rt.StructReader, size=(3, 2), id=0xb580a771a6cc7bad):
@@ -603,7 +609,7 @@ class ExitReason(_rt.StructReader, size=(3, 2), id=0x8822180def448314):
         "exited", "killed", "shutdown", "linked", "limit", "trapped", "node_lost", "unknown",
     ]] = _rt.at(2)
     exited: _rt.UInt32 = _rt.at(0, 0)
-    killed: _rt.UInt32 = _rt.at(0, 1, doc="""By the end of this parent; 0 where it was asked for.""")
+    killed: _rt.UInt32 = _rt.at(0, 1, doc="""The pid of the parent whose exit killed the process, or 0 if it was killed on request.""")
     shutdown: _rt.VoidMember = _rt.at(0, 2)
     linked: _rt.Group[ExitReason_Linked, ExitReason_Linked_Builder] = _rt.at(tag=3)
     limit: _rt.Group[ExitReason_Limit, ExitReason_Limit_Builder] = _rt.at(tag=4)
@@ -619,7 +625,7 @@ class ExitReason_Builder(ExitReason, _rt.StructBuilder):
 class ExitReason_Promise(_rt.PendingCall[ExitReason]): __slots__ = ()
 
 class Events(_rt.Client, id=0xe9b5ea42655a6266):
-    """What a guest offers to be told; each returns when the program has taken notice."""
+    """A guest's event handler. Each call returns once the program has handled the event."""
     __slots__ = ()
     PauseParams: _rt.TypeAlias = "_rt.Empty"
     PauseResults: _rt.TypeAlias = "_rt.Empty"

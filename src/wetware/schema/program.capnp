@@ -1,34 +1,34 @@
 @0xd0a7c1b95e6f2c43;
-# What a program shows the user who runs it.
+# The interface that a program exposes to the user who runs it.
 
 using Questions = import "questions.capnp";
 
 interface Program {
   questions @0 () -> (questions :Questions.Questions);
-  # Those that ask this user.
+  # Return the approval requests addressed to this user.
 
   leashes @1 () -> (leashes :Leashes);
 }
 
 interface Leashes {
-  # What the program has handed over on leashes.
+  # The leashes that the program has issued. A leash is a revocable proxy that enforces a call policy.
 
   list @0 () -> (leashes :List(Leash));
-  # The leashes that are to be seen, oldest first.
+  # List the visible leashes, oldest first.
 
   revoke @1 (id :Text) -> ();
-  # Take back what is on one leash, or with an empty id on all of them. Whoever holds this may do that.
+  # Revoke one leash, or all of them if `id` is empty. Any holder of this capability may do so.
 }
 
 struct Leash {
   id @0 :Text;
   by @1 :Text;
-  # The program that has handed it over, in words.
+  # A description of the program that issued the leash.
   name @2 :Text;
-  # What was handed over.
+  # The name of the wrapped capability.
   calls @3 :List(Text);
-  # The last calls in words, oldest first.
+  # Descriptions of the most recent calls, oldest first.
   count @4 :UInt64;
-  # The number of all calls.
+  # The total number of calls.
   revoked @5 :Bool;
 }

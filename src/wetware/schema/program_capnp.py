@@ -1,6 +1,6 @@
 """Generated from program.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-What a program shows the user who runs it.
+The interface that a program exposes to the user who runs it.
 """
 
 # ruff: noqa
@@ -48,7 +48,7 @@ class Program(_rt.Client, id=0xe5736537c3466efb):
     Server: _rt.TypeAlias = "Program_Server"
     @_rt.method(0)
     def questions(self) -> Program_QuestionsResults_Promise:
-        """Those that ask this user."""
+        """Return the approval requests addressed to this user."""
         ...
     @_rt.method(1)
     def leashes(self) -> Program_LeashesResults_Promise: ...
@@ -85,7 +85,7 @@ class Leashes_RevokeParams(_rt.StructReader, size=(0, 1), id=0xf77c14347cd9d4e8)
 class Leashes_RevokeParams_Builder(Leashes_RevokeParams, _rt.StructBuilder): __slots__ = ()
 
 class Leashes(_rt.Client, id=0x92ce83d995afed86):
-    """What the program has handed over on leashes."""
+    """The leashes that the program has issued. A leash is a revocable proxy that enforces a call policy."""
     __slots__ = ()
     ListParams: _rt.TypeAlias = "_rt.Empty"
     ListResults: _rt.TypeAlias = "Leashes_ListResults"
@@ -94,11 +94,11 @@ class Leashes(_rt.Client, id=0x92ce83d995afed86):
     Server: _rt.TypeAlias = "Leashes_Server"
     @_rt.method(0)
     def list(self) -> Leashes_ListResults_Promise:
-        """The leashes that are to be seen, oldest first."""
+        """List the visible leashes, oldest first."""
         ...
     @_rt.method(1)
     def revoke(self, **params: _rt.Unpack[Leashes_RevokeParams_Fields]) -> _rt.Empty_Promise:
-        """Take back what is on one leash, or with an empty id on all of them. Whoever holds this may do that."""
+        """Revoke one leash, or all of them if `id` is empty. Any holder of this capability may do so."""
         ...
 class Leashes_Server(_rt.Server, client=Leashes):
     __slots__ = ()
@@ -115,10 +115,10 @@ class Leash(_rt.StructReader, size=(2, 4), id=0xd3cd0b017d72b2aa):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Leash_Builder"
     id: _rt.Text = _rt.at(0)
-    by: _rt.Text = _rt.at(1, doc="""The program that has handed it over, in words.""")
-    name: _rt.Text = _rt.at(2, doc="""What was handed over.""")
-    calls: _rt.TextList = _rt.at(3, doc="""The last calls in words, oldest first.""")
-    count: _rt.UInt64 = _rt.at(0, doc="""The number of all calls.""")
+    by: _rt.Text = _rt.at(1, doc="""A description of the program that issued the leash.""")
+    name: _rt.Text = _rt.at(2, doc="""The name of the wrapped capability.""")
+    calls: _rt.TextList = _rt.at(3, doc="""Descriptions of the most recent calls, oldest first.""")
+    count: _rt.UInt64 = _rt.at(0, doc="""The total number of calls.""")
     revoked: _rt.Bool = _rt.at(64)
     @staticmethod
     def new(**fields: _rt.Unpack[Leash_Fields]) -> Leash_Builder:

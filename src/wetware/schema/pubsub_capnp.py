@@ -1,9 +1,9 @@
 """Generated from pubsub.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Messages by topic, to whoever listens anywhere in the cluster.
+Cluster-wide publish/subscribe messaging.
 
-Compatible on the wire with the pubsub.capnp of the Go middleware Wetware: file id, names, ordinals and
-meanings. What is new stands at the end of each interface.
+Wire-compatible with pubsub.capnp of the Go middleware Wetware: the file id, names, ordinals and semantics
+are the same. Additions come last in each interface.
 """
 
 # ruff: noqa
@@ -44,7 +44,7 @@ class Topic_Consumer(_rt.Client, id=0xd72d37c8b6fbef23, name="Consumer"):
     def consume(self, **params: _rt.Unpack[Topic_Consumer_ConsumeParams_Fields]) -> _rt.Awaitable[None]: ...
     @_rt.method(1)
     def lost(self, **params: _rt.Unpack[Topic_Consumer_LostParams_Fields]) -> _rt.Empty_Promise:
-        """So many messages are missing before the next one. Nobody needs to implement it."""
+        """Reports that `count` messages were dropped before the next one. Implementing this is optional."""
         ...
 class Topic_Consumer_Server(_rt.Server, client=Topic_Consumer):
     __slots__ = ()
@@ -90,14 +90,14 @@ class Topic_Reader(_rt.Client, id=0xa0d57e5443a40a2d, name="Reader"):
     Server: _rt.TypeAlias = "Topic_Reader_Server"
     @_rt.method(0)
     def take(self, **params: _rt.Unpack[Topic_Reader_TakeParams_Fields]) -> _rt.Empty_Promise:
-        """The messages since the last call; `lost` are missing before the first of them. The next call comes after the
-        answer to this one. The very first has no message: from then on the other nodes know of this reader.
+        """Deliver the messages since the previous call; `lost` messages were dropped before them. Calls do not
+        overlap. The first call has no messages, and signals that the other nodes know about this reader.
         """
         ...
     @_rt.method(1)
     def take_row(self, **params: _rt.Unpack[Topic_Reader_TakeRowParams_Fields]) -> _rt.Empty_Promise:
-        """As `take`, of messages that one node has published: the size of each, and all of them one behind the other.
-        Nobody needs to implement it.
+        """Like `take`, for messages from one node, concatenated in `contents` with their lengths in `sizes`.
+        Implementing this is optional.
         """
         ...
 class Topic_Reader_Server(_rt.Server, client=Topic_Reader):
@@ -116,7 +116,7 @@ class Topic_Message(_rt.StructReader, size=(0, 2), id=0xbce9ae72cf8d8d20):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Topic_Message_Builder"
     content: _rt.Data = _rt.at(0)
-    node: _rt.Data = _rt.at(1, doc="""The peer id of the node that published it, which has proved its key.""")
+    node: _rt.Data = _rt.at(1, doc="""The authenticated peer id of the publishing node.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Topic_Message_Fields]) -> Topic_Message_Builder:
         return _rt.new_message(Topic_Message_Builder, fields)
@@ -186,8 +186,8 @@ class Topic_PublishRowParams_Builder(Topic_PublishRowParams, _rt.StructBuilder):
     init_sizes: _rt.InitList[int] = _rt.init("sizes")
 
 class Topic(_rt.Client, id=0x986ea9282f106bb0):
-    """Whoever holds it may publish and subscribe. Messages of one publisher arrive in the order in which they were
-    published, each at most once; what a subscriber is too slow for is dropped, and it is told how many.
+    """Allows its holder to publish and subscribe. Each publisher's messages are delivered in order, at most
+    once. If a subscriber is too slow, messages are dropped and it is notified of their number.
     """
     __slots__ = ()
     Consumer: _rt.TypeAlias = "Topic_Consumer"
@@ -205,25 +205,27 @@ class Topic(_rt.Client, id=0x986ea9282f106bb0):
     Server: _rt.TypeAlias = "Topic_Server"
     @_rt.method(0)
     def publish(self, **params: _rt.Unpack[Topic_PublishParams_Fields]) -> _rt.Awaitable[None]:
-        """At most 1 MiB. A message that is refused concerns no other one."""
+        """Publish a message of at most 1 MiB. A rejected message does not affect others."""
         ...
     @_rt.method(1)
     def subscribe(self, **params: _rt.Unpack[Topic_SubscribeParams_Fields]) -> _rt.Empty_Promise:
-        """From now on, until this call is cancelled or the consumer fails; `buf` messages wait for a slow consumer."""
+        """Deliver new messages until this call is cancelled or the consumer fails. Up to `buf` messages are
+        buffered.
+        """
         ...
     @_rt.method(2)
     def name(self) -> Topic_NameResults_Promise: ...
     @_rt.method(3)
     def follow(self, **params: _rt.Unpack[Topic_FollowParams_Fields]) -> _rt.Empty_Promise:
-        """As `subscribe`, in batches."""
+        """Like `subscribe`, but delivers batches."""
         ...
     @_rt.method(4)
     def publish_all(self, **params: _rt.Unpack[Topic_PublishAllParams_Fields]) -> _rt.Awaitable[None]:
-        """All of them, or none where one is too large."""
+        """Publish all messages, or none if one is too large."""
         ...
     @_rt.method(5)
     def publish_row(self, **params: _rt.Unpack[Topic_PublishRowParams_Fields]) -> _rt.Awaitable[None]:
-        """As `publishAll`: the size of each message, and all of them one behind the other."""
+        """Like `publishAll`, with the messages concatenated in `contents` and their lengths in `sizes`."""
         ...
 class Topic_Server(_rt.Server, client=Topic):
     __slots__ = ()
@@ -279,7 +281,7 @@ class Router(_rt.Client, id=0xde50b3e61b766f3a):
     Server: _rt.TypeAlias = "Router_Server"
     @_rt.method(0)
     def join(self, **params: _rt.Unpack[Router_JoinParams_Fields]) -> Router_JoinResults_Promise:
-        """The topic of this name, 1 to 255 bytes. To hold it is to be in it."""
+        """Return the topic with this name (1 to 255 bytes). Membership lasts as long as the capability is held."""
         ...
 class Router_Server(_rt.Server, client=Router):
     __slots__ = ()

@@ -1,36 +1,39 @@
 @0xc7b06ea1f2b0a3d9;
-# Open questions to people, as an account sees and answers them.
+# Pending requests for a person's input or approval.
 
 interface Questions {
-  # The questions that ask one account. Whoever holds this can answer in its name: it is handed to no program.
+  # The requests addressed to one account. The holder can answer on its behalf, so programs never receive
+  # this.
 
   list @0 (after :UInt64) -> (questions :List(Question), version :UInt64, silent :List(Text));
-  # The open ones, oldest first. With the `version` of the last answer, this one comes once something has changed, or after
-  # half a minute. `silent`: what could not be asked for its questions, and why.
+  # List the pending requests, oldest first. If `after` is the `version` of the previous response, wait up to
+  # 30 seconds for a change. `silent` lists the sources that could not be queried, with the reasons.
 
   answer @1 (id :Text, content :Data) -> (known :Bool);
-  # Answer one: plain data, as of `host_object.capnp`. `known` is false where it is not open any more, or asks somebody else.
+  # Answer a request with plain data (see `host_object.capnp`). `known` is false if the request is no longer
+  # pending or is addressed to another account.
 }
 
 interface Asking {
-  # Tells a node whether somebody is asked about a call of a process that it runs: that time counts towards no limit.
+  # Reports to a node whether a call from one of its processes is awaiting approval. That time does not count
+  # towards limits.
 
   changed @0 (asked :Bool) -> (asked :Bool);
-  # Answers once it is not as `asked` any more.
+  # Wait until the state differs from `asked`, and return the new state.
 }
 
 struct Question {
   id @0 :Text;
   to @1 :Text;
-  # Who is asked: the name of an account, or its peer id; empty for the user whose program asks.
+  # The recipient: an account's name or peer id, or empty for the user who runs the program.
   by @2 :Text;
-  # Who asks, in words.
+  # A description of the requester.
   what @3 :Text;
-  # A text; or the name of a method that is to be called with the arguments.
+  # The text of the request, or the name of the method to be called with `arguments`.
   arguments @4 :Data;
-  # Plain data: a list of the positional ones, and a mapping of those with names.
+  # Plain data: a list of positional arguments and a mapping of keyword arguments.
   since @5 :Float64;
-  # Seconds since 1970.
+  # The creation time, in seconds since the epoch.
   approval @6 :Bool;
   # True if the answer is a decision: a boolean, or a mapping of `approved` and `reason`.
 }

@@ -1,6 +1,6 @@
 """Generated from questions.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Open questions to people, as an account sees and answers them.
+Pending requests for a person's input or approval.
 """
 
 # ruff: noqa
@@ -58,7 +58,9 @@ class Questions_AnswerResults_Builder(Questions_AnswerResults, _rt.StructBuilder
 class Questions_AnswerResults_Promise(_rt.PendingCall[Questions_AnswerResults]): __slots__ = ()
 
 class Questions(_rt.Client, id=0xa1218841cd898f42):
-    """The questions that ask one account. Whoever holds this can answer in its name: it is handed to no program."""
+    """The requests addressed to one account. The holder can answer on its behalf, so programs never receive
+    this.
+    """
     __slots__ = ()
     ListParams: _rt.TypeAlias = "Questions_ListParams"
     ListResults: _rt.TypeAlias = "Questions_ListResults"
@@ -67,13 +69,15 @@ class Questions(_rt.Client, id=0xa1218841cd898f42):
     Server: _rt.TypeAlias = "Questions_Server"
     @_rt.method(0)
     def list(self, **params: _rt.Unpack[Questions_ListParams_Fields]) -> Questions_ListResults_Promise:
-        """The open ones, oldest first. With the `version` of the last answer, this one comes once something has changed, or after
-        half a minute. `silent`: what could not be asked for its questions, and why.
+        """List the pending requests, oldest first. If `after` is the `version` of the previous response, wait up to
+        30 seconds for a change. `silent` lists the sources that could not be queried, with the reasons.
         """
         ...
     @_rt.method(1)
     def answer(self, **params: _rt.Unpack[Questions_AnswerParams_Fields]) -> Questions_AnswerResults_Promise:
-        """Answer one: plain data, as of `host_object.capnp`. `known` is false where it is not open any more, or asks somebody else."""
+        """Answer a request with plain data (see `host_object.capnp`). `known` is false if the request is no longer
+        pending or is addressed to another account.
+        """
         ...
 class Questions_Server(_rt.Server, client=Questions):
     __slots__ = ()
@@ -106,14 +110,16 @@ class Asking_ChangedResults_Builder(Asking_ChangedResults, _rt.StructBuilder): _
 class Asking_ChangedResults_Promise(_rt.PendingCall[Asking_ChangedResults]): __slots__ = ()
 
 class Asking(_rt.Client, id=0xe9d432eb2e4666df):
-    """Tells a node whether somebody is asked about a call of a process that it runs: that time counts towards no limit."""
+    """Reports to a node whether a call from one of its processes is awaiting approval. That time does not count
+    towards limits.
+    """
     __slots__ = ()
     ChangedParams: _rt.TypeAlias = "Asking_ChangedParams"
     ChangedResults: _rt.TypeAlias = "Asking_ChangedResults"
     Server: _rt.TypeAlias = "Asking_Server"
     @_rt.method(0)
     def changed(self, **params: _rt.Unpack[Asking_ChangedParams_Fields]) -> Asking_ChangedResults_Promise:
-        """Answers once it is not as `asked` any more."""
+        """Wait until the state differs from `asked`, and return the new state."""
         ...
 class Asking_Server(_rt.Server, client=Asking):
     __slots__ = ()
@@ -126,11 +132,11 @@ class Question(_rt.StructReader, size=(2, 5), id=0xb558ec5197b999f3):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Question_Builder"
     id: _rt.Text = _rt.at(0)
-    to: _rt.Text = _rt.at(1, doc="""Who is asked: the name of an account, or its peer id; empty for the user whose program asks.""")
-    by: _rt.Text = _rt.at(2, doc="""Who asks, in words.""")
-    what: _rt.Text = _rt.at(3, doc="""A text; or the name of a method that is to be called with the arguments.""")
-    arguments: _rt.Data = _rt.at(4, doc="""Plain data: a list of the positional ones, and a mapping of those with names.""")
-    since: _rt.Float64 = _rt.at(0, doc="""Seconds since 1970.""")
+    to: _rt.Text = _rt.at(1, doc="""The recipient: an account's name or peer id, or empty for the user who runs the program.""")
+    by: _rt.Text = _rt.at(2, doc="""A description of the requester.""")
+    what: _rt.Text = _rt.at(3, doc="""The text of the request, or the name of the method to be called with `arguments`.""")
+    arguments: _rt.Data = _rt.at(4, doc="""Plain data: a list of positional arguments and a mapping of keyword arguments.""")
+    since: _rt.Float64 = _rt.at(0, doc="""The creation time, in seconds since the epoch.""")
     approval: _rt.Bool = _rt.at(64, doc="""True if the answer is a decision: a boolean, or a mapping of `approved` and `reason`.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Question_Fields]) -> Question_Builder:

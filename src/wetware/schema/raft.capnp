@@ -1,66 +1,70 @@
 @0x8dcfa60b52844164;
-# Consensus over capabilities. Methods 0 to 6 and `Item` are those of the original's interface, byte for byte;
-# what was added stands behind them.
+# Raft consensus over capabilities. Methods 0 to 6 and `Item` are wire-compatible with the original interface;
+# additions follow them.
 #
-# Whoever holds a `Raft` may change the group. For programs that are only to use the group there is `client`.
+# The holder of a `Raft` can change the group's membership. Use `client` for programs that should only read
+# and write.
 
 interface Raft {
   add @0 (node :Raft) -> (nodes :List(Raft), error :Text);
-  # Makes `node`, which must have started empty, a voter: first it learns, then it votes. Answers once that is
-  # in force, with all other members. Asked again it changes nothing. `error` is always empty: what goes wrong
-  # is an exception.
+  # Add `node`, which must have started empty, as a learner and then promote it to a voter. Returns all other
+  # members once the change is in effect. Idempotent. `error` is always empty, because failures raise
+  # exceptions.
 
   remove @1 (node :Raft) -> (error :Text);
-  # Takes `node` out of the group. One that does not answer any more is removed by `removeId`.
+  # Remove `node` from the group. Use `removeId` for an unreachable member.
 
   send @2 (msg :Data, takesAnswer :Bool) -> (error :Text, answer :Data);
-  # Messages of a peer, in the project's own encoding. Those for that peer may come back as `answer`, in the same
-  # encoding, if it takes them so.
+  # Deliver a peer's Raft messages, in this project's encoding. If `takesAnswer` is set, `answer` may carry
+  # messages for that peer, in the same encoding.
 
   put @3 (item :Item) -> (error :Text, result :Data);
-  # Hands an item to the state machine of every member. Answers once it is committed and applied here.
-  # An exception of the kind `disconnected` leaves open whether it will be; every other kind says that it is not.
+  # Propose an item to the replicated state machine. Returns once it is committed and applied on this member.
+  # After a `disconnected` exception the outcome is unknown; any other exception means that the item was not
+  # committed.
 
   items @4 () -> (objects :List(Item));
-  # What the state machine lists, as of some moment during the call.
+  # List the state machine's items. The read is linearizable.
 
   members @5 () -> (members :List(Raft), ids :List(UInt64), learners :List(UInt64));
-  # All members, this one included. `ids` go with `members`; `learners` are those of them that do not vote.
+  # List all members, including this one. `ids` is parallel to `members`; `learners` are the non-voting
+  # members.
 
   id @6 () -> (id :UInt64);
 
   get @7 (key :Data) -> (found :Bool, value :Data);
-  # What the state machine gives for a key, as of some moment during the call.
+  # Read a key from the state machine. The read is linearizable.
 
   openSession @8 () -> (session :UInt64);
-  # A client's identity in the log, for `putSession`.
+  # Register a client session in the log, for use with `putSession`.
 
   putSession @9 (session :UInt64, sequence :UInt64, acknowledged :UInt64, item :Item) -> (outcome :Outcome, result :Data);
-  # As `put`, and with the same session and number it takes effect once, however often and of whatever members it
-  # is asked. Answers to numbers up to `acknowledged` will not be asked for again.
+  # Like `put`, but applied only once per session and sequence number, even if it is retried on other members.
+  # The client promises not to retry sequence numbers up to `acknowledged`.
 
   closeSession @10 (session :UInt64) -> ();
 
   removeId @11 (id :UInt64) -> ();
-  # As `remove`, for a member that may be dead.
+  # Like `remove`, for a member that may be dead.
 
   transfer @12 (to :UInt64) -> (leader :UInt64);
-  # Hands leadership to a voter (zero: to the one that is furthest). Answers with the leader that then is.
+  # Transfer leadership to a voter, or to the most up-to-date one if `to` is 0. Returns the resulting leader.
 
   status @13 () -> (status :Status);
 
   snapshot @14 (head :Data) -> (sink :SnapshotSink);
-  # Takes a snapshot from the leader.
+  # Start receiving a snapshot from the leader.
 
   client @15 () -> (client :Raft);
-  # This member, as one that may put, get and look, and not change the group or speak for its members.
+  # Return a view of this member that can write, read and inspect, but cannot change the membership or send
+  # Raft messages.
 
   stopped @16 () -> ();
-  # Answers when the member stops. Whoever holds this call learns at once when the member goes.
+  # Returns when the member stops. A pending call lets the caller detect that immediately.
 
   change @17 (id :UInt64, node :Raft, goal :Goal, timeoutMs :UInt32) -> (led :Bool);
-  # From member to leader: a membership change, in force when it answers. Does nothing where `led` is false: the
-  # member does not lead, or does not any more.
+  # Forward a membership change to the leader. Returns once it is in effect. If `led` is false, this member is
+  # not the leader and nothing was changed.
 }
 
 struct Item {
@@ -70,15 +74,16 @@ struct Item {
 
 enum Outcome {
   done @0;
-  # Executed, now or by an earlier attempt; `result` is the machine's.
+  # Executed by this or an earlier attempt. `result` is the state machine's result.
   failed @1;
-  # Executed, now or by an earlier attempt, and refused by the machine; `result` is its reason, as UTF-8.
+  # Executed by this or an earlier attempt, and rejected by the state machine. `result` is the reason, in
+  # UTF-8.
   expired @2;
-  # Not executed: there is no such session (any more). Whether it was executed before is not known.
+  # Not executed, because the session is unknown or expired. An earlier attempt may have been executed.
   stale @3;
-  # Not executed again: its number had been acknowledged.
+  # Not executed again, because the sequence number was already acknowledged.
   refused @4;
-  # Not executed: too many answers of the session wait to be acknowledged. May be sent again.
+  # Not executed, because the session has too many unacknowledged results. The request may be retried.
 }
 
 enum Goal { voter @0; learner @1; gone @2; }
@@ -90,7 +95,7 @@ struct Status {
   role          @1 :Role;
   term          @2 :UInt64;
   leader        @3 :UInt64;
-  # Zero: none is known.
+  # 0 if no leader is known.
   committed     @4 :UInt64;
   applied       @5 :UInt64;
   lastIndex     @6 :UInt64;
@@ -103,7 +108,7 @@ struct Status {
 
 interface SnapshotSink {
   write @0 (data :Data) -> stream;
-  # The next bytes.
+  # Append the next chunk.
   done @1 () -> ();
-  # All bytes were sent; answers once they were checked and taken.
+  # Finish the transfer. Returns once the snapshot has been verified and accepted.
 }

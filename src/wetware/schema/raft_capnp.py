@@ -1,9 +1,10 @@
 """Generated from raft.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Consensus over capabilities. Methods 0 to 6 and `Item` are those of the original's interface, byte for byte;
-what was added stands behind them.
+Raft consensus over capabilities. Methods 0 to 6 and `Item` are wire-compatible with the original interface;
+additions follow them.
 
-Whoever holds a `Raft` may change the group. For programs that are only to use the group there is `client`.
+The holder of a `Raft` can change the group's membership. Use `client` for programs that should only read
+and write.
 """
 
 # ruff: noqa
@@ -18,15 +19,17 @@ _FILE_ID = 0x8dcfa60b52844164
 
 class Outcome(_rt.CapnpEnum):
     DONE = 0
-    """Executed, now or by an earlier attempt; `result` is the machine's."""
+    """Executed by this or an earlier attempt. `result` is the state machine's result."""
     FAILED = 1
-    """Executed, now or by an earlier attempt, and refused by the machine; `result` is its reason, as UTF-8."""
+    """Executed by this or an earlier attempt, and rejected by the state machine. `result` is the reason, in
+    UTF-8.
+    """
     EXPIRED = 2
-    """Not executed: there is no such session (any more). Whether it was executed before is not known."""
+    """Not executed, because the session is unknown or expired. An earlier attempt may have been executed."""
     STALE = 3
-    """Not executed again: its number had been acknowledged."""
+    """Not executed again, because the sequence number was already acknowledged."""
     REFUSED = 4
-    """Not executed: too many answers of the session wait to be acknowledged. May be sent again."""
+    """Not executed, because the session has too many unacknowledged results. The request may be retried."""
 
 class Goal(_rt.CapnpEnum):
     VOTER = 0
@@ -366,79 +369,84 @@ class Raft(_rt.Client, id=0xbfb4702210603dcb):
     Server: _rt.TypeAlias = "Raft_Server"
     @_rt.method(0)
     def add(self, **params: _rt.Unpack[Raft_AddParams_Fields]) -> Raft_AddResults_Promise:
-        """Makes `node`, which must have started empty, a voter: first it learns, then it votes. Answers once that is
-        in force, with all other members. Asked again it changes nothing. `error` is always empty: what goes wrong
-        is an exception.
+        """Add `node`, which must have started empty, as a learner and then promote it to a voter. Returns all other
+        members once the change is in effect. Idempotent. `error` is always empty, because failures raise
+        exceptions.
         """
         ...
     @_rt.method(1)
     def remove(self, **params: _rt.Unpack[Raft_RemoveParams_Fields]) -> Raft_RemoveResults_Promise:
-        """Takes `node` out of the group. One that does not answer any more is removed by `removeId`."""
+        """Remove `node` from the group. Use `removeId` for an unreachable member."""
         ...
     @_rt.method(2)
     def send(self, **params: _rt.Unpack[Raft_SendParams_Fields]) -> Raft_SendResults_Promise:
-        """Messages of a peer, in the project's own encoding. Those for that peer may come back as `answer`, in the same
-        encoding, if it takes them so.
+        """Deliver a peer's Raft messages, in this project's encoding. If `takesAnswer` is set, `answer` may carry
+        messages for that peer, in the same encoding.
         """
         ...
     @_rt.method(3)
     def put(self, **params: _rt.Unpack[Raft_PutParams_Fields]) -> Raft_PutResults_Promise:
-        """Hands an item to the state machine of every member. Answers once it is committed and applied here.
-        An exception of the kind `disconnected` leaves open whether it will be; every other kind says that it is not.
+        """Propose an item to the replicated state machine. Returns once it is committed and applied on this member.
+        After a `disconnected` exception the outcome is unknown; any other exception means that the item was not
+        committed.
         """
         ...
     @_rt.method(4)
     def items(self) -> Raft_ItemsResults_Promise:
-        """What the state machine lists, as of some moment during the call."""
+        """List the state machine's items. The read is linearizable."""
         ...
     @_rt.method(5)
     def members(self) -> Raft_MembersResults_Promise:
-        """All members, this one included. `ids` go with `members`; `learners` are those of them that do not vote."""
+        """List all members, including this one. `ids` is parallel to `members`; `learners` are the non-voting
+        members.
+        """
         ...
     @_rt.method(6)
     def id(self) -> Raft_IdResults_Promise: ...
     @_rt.method(7)
     def get(self, **params: _rt.Unpack[Raft_GetParams_Fields]) -> Raft_GetResults_Promise:
-        """What the state machine gives for a key, as of some moment during the call."""
+        """Read a key from the state machine. The read is linearizable."""
         ...
     @_rt.method(8)
     def open_session(self) -> Raft_OpenSessionResults_Promise:
-        """A client's identity in the log, for `putSession`."""
+        """Register a client session in the log, for use with `putSession`."""
         ...
     @_rt.method(9)
     def put_session(self, **params: _rt.Unpack[Raft_PutSessionParams_Fields]) -> Raft_PutSessionResults_Promise:
-        """As `put`, and with the same session and number it takes effect once, however often and of whatever members it
-        is asked. Answers to numbers up to `acknowledged` will not be asked for again.
+        """Like `put`, but applied only once per session and sequence number, even if it is retried on other members.
+        The client promises not to retry sequence numbers up to `acknowledged`.
         """
         ...
     @_rt.method(10)
     def close_session(self, **params: _rt.Unpack[Raft_CloseSessionParams_Fields]) -> _rt.Empty_Promise: ...
     @_rt.method(11)
     def remove_id(self, **params: _rt.Unpack[Raft_RemoveIdParams_Fields]) -> _rt.Empty_Promise:
-        """As `remove`, for a member that may be dead."""
+        """Like `remove`, for a member that may be dead."""
         ...
     @_rt.method(12)
     def transfer(self, **params: _rt.Unpack[Raft_TransferParams_Fields]) -> Raft_TransferResults_Promise:
-        """Hands leadership to a voter (zero: to the one that is furthest). Answers with the leader that then is."""
+        """Transfer leadership to a voter, or to the most up-to-date one if `to` is 0. Returns the resulting leader."""
         ...
     @_rt.method(13)
     def status(self) -> Raft_StatusResults_Promise: ...
     @_rt.method(14)
     def snapshot(self, **params: _rt.Unpack[Raft_SnapshotParams_Fields]) -> Raft_SnapshotResults_Promise:
-        """Takes a snapshot from the leader."""
+        """Start receiving a snapshot from the leader."""
         ...
     @_rt.method(15)
     def client(self) -> Raft_ClientResults_Promise:
-        """This member, as one that may put, get and look, and not change the group or speak for its members."""
+        """Return a view of this member that can write, read and inspect, but cannot change the membership or send
+        Raft messages.
+        """
         ...
     @_rt.method(16)
     def stopped(self) -> _rt.Empty_Promise:
-        """Answers when the member stops. Whoever holds this call learns at once when the member goes."""
+        """Returns when the member stops. A pending call lets the caller detect that immediately."""
         ...
     @_rt.method(17)
     def change(self, **params: _rt.Unpack[Raft_ChangeParams_Fields]) -> Raft_ChangeResults_Promise:
-        """From member to leader: a membership change, in force when it answers. Does nothing where `led` is false: the
-        member does not lead, or does not any more.
+        """Forward a membership change to the leader. Returns once it is in effect. If `led` is false, this member is
+        not the leader and nothing was changed.
         """
         ...
 class Raft_Server(_rt.Server, client=Raft):
@@ -529,7 +537,7 @@ class Status(_rt.StructReader, size=(9, 2), id=0xc274061d99837ca8):
     id: _rt.UInt64 = _rt.at(0)
     role: _rt.Enum[Role] = _rt.at(4)
     term: _rt.UInt64 = _rt.at(2)
-    leader: _rt.UInt64 = _rt.at(3, doc="""Zero: none is known.""")
+    leader: _rt.UInt64 = _rt.at(3, doc="""0 if no leader is known.""")
     committed: _rt.UInt64 = _rt.at(4)
     applied: _rt.UInt64 = _rt.at(5)
     last_index: _rt.UInt64 = _rt.at(6)
@@ -564,11 +572,11 @@ class SnapshotSink(_rt.Client, id=0x9d81a00d56df97ea):
     Server: _rt.TypeAlias = "SnapshotSink_Server"
     @_rt.method(0)
     def write(self, **params: _rt.Unpack[SnapshotSink_WriteParams_Fields]) -> _rt.Awaitable[None]:
-        """The next bytes."""
+        """Append the next chunk."""
         ...
     @_rt.method(1)
     def done(self) -> _rt.Empty_Promise:
-        """All bytes were sent; answers once they were checked and taken."""
+        """Finish the transfer. Returns once the snapshot has been verified and accepted."""
         ...
 class SnapshotSink_Server(_rt.Server, client=SnapshotSink):
     __slots__ = ()

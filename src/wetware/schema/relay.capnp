@@ -1,29 +1,29 @@
 @0xad64a50e854bd1cc;
-# How nodes pass published messages to each other. Given to the other nodes of the cluster, and to nobody else.
+# Forwarding of published messages between nodes. Only other nodes of the cluster receive this interface.
 
 interface Relay {
   wants @0 (topics :List(Text), receiver :Receiver, rows :Bool) -> ();
-  # From now on, and until the next call or half a minute is over, the caller wants what this node publishes under
-  # these names, and nothing else. `rows`: its receiver knows `deliverRow`.
+  # Replace the caller's subscriptions to messages that this node publishes. They expire after 30 seconds
+  # unless renewed. `rows` means that the receiver implements `deliverRow`.
 
   interface Receiver {
     deliver @0 (batch :Data, signature :Data) -> ();
-    # A `Batch` and its publisher's signature of it.
+    # Deliver a `Batch` with its publisher's signature.
 
     deliverRow @1 (topic :Text, stream :UInt64, first :UInt64, sizes :List(UInt32), contents :Data) -> ();
-    # The fields of a `Batch`. Whose it is follows from the connection: a receiver is given to one node, which has
-    # proved its key there. The answer may come with that of a later call.
+    # Deliver the fields of a `Batch`. The authenticated connection identifies the publisher, because each
+    # receiver is given to only one node. The response may be delayed and sent with that of a later call.
   }
 
   struct Batch {
     topic @0 :Text;
     stream @1 :UInt64;
-    # Drawn by the publishing node when it joined the topic.
+    # A random id, chosen by the publishing node when it joined the topic.
     first @2 :UInt64;
-    # The number of the first message in the stream. What is missing before it is lost.
+    # The first message's sequence number in the stream. A gap before it means that messages were lost.
     sizes @3 :List(UInt32);
-    # Of each message, in bytes. None where there is only something lost to be told.
+    # The size of each message in bytes. Empty if the batch only reports a loss.
     contents @4 :Data;
-    # The messages, one behind the other.
+    # The concatenated messages.
   }
 }

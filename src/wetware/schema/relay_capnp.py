@@ -1,6 +1,6 @@
 """Generated from relay.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-How nodes pass published messages to each other. Given to the other nodes of the cluster, and to nobody else.
+Forwarding of published messages between nodes. Only other nodes of the cluster receive this interface.
 """
 
 # ruff: noqa
@@ -47,12 +47,12 @@ class Relay_Receiver(_rt.Client, id=0x98241b92d2722a4d, name="Receiver"):
     Server: _rt.TypeAlias = "Relay_Receiver_Server"
     @_rt.method(0)
     def deliver(self, **params: _rt.Unpack[Relay_Receiver_DeliverParams_Fields]) -> _rt.Empty_Promise:
-        """A `Batch` and its publisher's signature of it."""
+        """Deliver a `Batch` with its publisher's signature."""
         ...
     @_rt.method(1)
     def deliver_row(self, **params: _rt.Unpack[Relay_Receiver_DeliverRowParams_Fields]) -> _rt.Empty_Promise:
-        """The fields of a `Batch`. Whose it is follows from the connection: a receiver is given to one node, which has
-        proved its key there. The answer may come with that of a later call.
+        """Deliver the fields of a `Batch`. The authenticated connection identifies the publisher, because each
+        receiver is given to only one node. The response may be delayed and sent with that of a later call.
         """
         ...
 class Relay_Receiver_Server(_rt.Server, client=Relay_Receiver):
@@ -71,10 +71,10 @@ class Relay_Batch(_rt.StructReader, size=(2, 3), id=0x83af0e7bb87758f7):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Relay_Batch_Builder"
     topic: _rt.Text = _rt.at(0)
-    stream: _rt.UInt64 = _rt.at(0, doc="""Drawn by the publishing node when it joined the topic.""")
-    first: _rt.UInt64 = _rt.at(1, doc="""The number of the first message in the stream. What is missing before it is lost.""")
-    sizes: _rt.UInt32List = _rt.at(1, doc="""Of each message, in bytes. None where there is only something lost to be told.""")
-    contents: _rt.Data = _rt.at(2, doc="""The messages, one behind the other.""")
+    stream: _rt.UInt64 = _rt.at(0, doc="""A random id, chosen by the publishing node when it joined the topic.""")
+    first: _rt.UInt64 = _rt.at(1, doc="""The first message's sequence number in the stream. A gap before it means that messages were lost.""")
+    sizes: _rt.UInt32List = _rt.at(1, doc="""The size of each message in bytes. Empty if the batch only reports a loss.""")
+    contents: _rt.Data = _rt.at(2, doc="""The concatenated messages.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Relay_Batch_Fields]) -> Relay_Batch_Builder:
         return _rt.new_message(Relay_Batch_Builder, fields)
@@ -105,8 +105,8 @@ class Relay(_rt.Client, id=0x830606b767854a04):
     Server: _rt.TypeAlias = "Relay_Server"
     @_rt.method(0)
     def wants(self, **params: _rt.Unpack[Relay_WantsParams_Fields]) -> _rt.Empty_Promise:
-        """From now on, and until the next call or half a minute is over, the caller wants what this node publishes under
-        these names, and nothing else. `rows`: its receiver knows `deliverRow`.
+        """Replace the caller's subscriptions to messages that this node publishes. They expire after 30 seconds
+        unless renewed. `rows` means that the receiver implements `deliverRow`.
         """
         ...
 class Relay_Server(_rt.Server, client=Relay):

@@ -1,14 +1,14 @@
 @0xe3a9c5d17b42f860;
-# The secrets of an account, which its jobs, services and functions are given by name.
+# An account's secrets, which its jobs, services and functions request by name.
 
 interface Secrets {
-  # No method returns a value.
+  # No method returns a secret's value.
 
   set @0 (name :Text, value :Text) -> ();
-  # Keep a secret, in place of one of the same name.
+  # Store a secret, replacing any with the same name.
 
   list @1 () -> (names :List(Text));
 
   remove @2 (name :Text) -> ();
-  # A name that has no secret is ignored.
+  # Delete a secret. Unknown names are ignored.
 }

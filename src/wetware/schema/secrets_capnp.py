@@ -1,6 +1,6 @@
 """Generated from secrets.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-The secrets of an account, which its jobs, services and functions are given by name.
+An account's secrets, which its jobs, services and functions request by name.
 """
 
 # ruff: noqa
@@ -45,7 +45,7 @@ class Secrets_RemoveParams(_rt.StructReader, size=(0, 1), id=0xf77644c98c65899e)
 class Secrets_RemoveParams_Builder(Secrets_RemoveParams, _rt.StructBuilder): __slots__ = ()
 
 class Secrets(_rt.Client, id=0x8a09d1718befa1cb):
-    """No method returns a value."""
+    """No method returns a secret's value."""
     __slots__ = ()
     SetParams: _rt.TypeAlias = "Secrets_SetParams"
     SetResults: _rt.TypeAlias = "_rt.Empty"
@@ -56,13 +56,13 @@ class Secrets(_rt.Client, id=0x8a09d1718befa1cb):
     Server: _rt.TypeAlias = "Secrets_Server"
     @_rt.method(0)
     def set(self, **params: _rt.Unpack[Secrets_SetParams_Fields]) -> _rt.Empty_Promise:
-        """Keep a secret, in place of one of the same name."""
+        """Store a secret, replacing any with the same name."""
         ...
     @_rt.method(1)
     def list(self) -> Secrets_ListResults_Promise: ...
     @_rt.method(2)
     def remove(self, **params: _rt.Unpack[Secrets_RemoveParams_Fields]) -> _rt.Empty_Promise:
-        """A name that has no secret is ignored."""
+        """Delete a secret. Unknown names are ignored."""
         ...
 class Secrets_Server(_rt.Server, client=Secrets):
     __slots__ = ()

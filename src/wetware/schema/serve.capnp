@@ -1,47 +1,47 @@
 @0xe1d5a3c07b9f4e62;
-# Addresses of a node at which programs answer HTTP requests.
+# Addresses on a node at which programs serve HTTP requests.
 
 using Tcp = import "tcp.capnp";
 
 struct Serving {
-  # How a program is served.
+  # The configuration of a web application.
 
   address @0 :Text;
-  # `HOST:PORT`; port 0 is any free one.
+  # `HOST:PORT`. Port 0 selects a free port.
 
   app @1 :Text = "app";
   # The ASGI application: `NAME` in the program's main module, or `MODULE:NAME`.
 
   processes @2 :UInt32 = 1;
-  # How many run the program.
+  # The number of worker processes.
 
   fresh @3 :Bool;
-  # Whether each request gets a process of its own.
+  # Whether each request is handled by a new process.
 
   certificate @4 :Data;
-  # With it, `https` is spoken. PEM, as the key.
+  # Enables HTTPS. The certificate and the key are in PEM format.
 
   key @5 :Data;
 
   body @6 :UInt64 = 67108864;
-  # Bytes of a request's body, at most.
+  # The maximum size of a request body, in bytes.
 
   connections @7 :UInt32 = 1000;
-  # How many may be open at a time.
+  # The maximum number of concurrent connections.
 
   answer @8 :Float64 = 60;
-  # Seconds until an answer has to begin.
+  # The timeout for the start of a response, in seconds.
 
   idle @9 :Float64 = 30;
-  # Seconds that a client may be silent, or read nothing.
+  # The timeout for a client that neither sends nor reads, in seconds.
 }
 
 interface Addresses {
-  # The addresses of a node that were granted, and no others.
+  # Gives access to only the granted addresses of a node.
 
   reserve @0 (how :Serving) -> (site :Site);
-  # Takes an address. A process that is spawned with the site as its capability `serve` is the leader of those that
-  # answer there. An address that is not used is given back when nobody holds the site any more.
+  # Reserve an address. A process that is spawned with the site as its `serve` capability becomes the leader
+  # of the site's workers. An unused address is freed when the site is released.
 }
 
 interface Site {
@@ -50,11 +50,11 @@ interface Site {
   url @0 () -> (url :Text);
 
   ready @1 () -> ();
-  # Answers once the program has started there.
+  # Returns once the application has started.
 
   drain @2 (seconds :Float64 = 10) -> ();
-  # Takes no more requests, lets those that were begun be answered for so long, and ends the program.
+  # Stop accepting requests, wait up to `seconds` for those in progress, and end the program.
 
   connect @3 () -> (connection :Tcp.Connection);
-  # A connection to the site, for whoever cannot reach its address.
+  # Open a connection to the site, for callers that cannot reach its address.
 }

@@ -1,6 +1,6 @@
 """Generated from serve.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Addresses of a node at which programs answer HTTP requests.
+Addresses on a node at which programs serve HTTP requests.
 """
 
 # ruff: noqa
@@ -14,19 +14,19 @@ from wetware.capnp import generated as _rt
 _FILE_ID = 0xe1d5a3c07b9f4e62
 
 class Serving(_rt.StructReader, size=(5, 4), id=0xaca005f55b12fb84):
-    """How a program is served."""
+    """The configuration of a web application."""
     __slots__ = ()
     Builder: _rt.TypeAlias = "Serving_Builder"
-    address: _rt.Text = _rt.at(0, doc="""`HOST:PORT`; port 0 is any free one.""")
+    address: _rt.Text = _rt.at(0, doc="""`HOST:PORT`. Port 0 selects a free port.""")
     app: _rt.Text = _rt.at(1, default='app', doc="""The ASGI application: `NAME` in the program's main module, or `MODULE:NAME`.""")
-    processes: _rt.UInt32 = _rt.at(0, default=1, doc="""How many run the program.""")
-    fresh: _rt.Bool = _rt.at(32, doc="""Whether each request gets a process of its own.""")
-    certificate: _rt.Data = _rt.at(2, doc="""With it, `https` is spoken. PEM, as the key.""")
+    processes: _rt.UInt32 = _rt.at(0, default=1, doc="""The number of worker processes.""")
+    fresh: _rt.Bool = _rt.at(32, doc="""Whether each request is handled by a new process.""")
+    certificate: _rt.Data = _rt.at(2, doc="""Enables HTTPS. The certificate and the key are in PEM format.""")
     key: _rt.Data = _rt.at(3)
-    body: _rt.UInt64 = _rt.at(1, default=67108864, doc="""Bytes of a request's body, at most.""")
-    connections: _rt.UInt32 = _rt.at(4, default=1000, doc="""How many may be open at a time.""")
-    answer: _rt.Float64 = _rt.at(3, default=60.0, doc="""Seconds until an answer has to begin.""")
-    idle: _rt.Float64 = _rt.at(4, default=30.0, doc="""Seconds that a client may be silent, or read nothing.""")
+    body: _rt.UInt64 = _rt.at(1, default=67108864, doc="""The maximum size of a request body, in bytes.""")
+    connections: _rt.UInt32 = _rt.at(4, default=1000, doc="""The maximum number of concurrent connections.""")
+    answer: _rt.Float64 = _rt.at(3, default=60.0, doc="""The timeout for the start of a response, in seconds.""")
+    idle: _rt.Float64 = _rt.at(4, default=30.0, doc="""The timeout for a client that neither sends nor reads, in seconds.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Serving_Fields]) -> Serving_Builder:
         return _rt.new_message(Serving_Builder, fields)
@@ -59,15 +59,15 @@ class Addresses_ReserveResults_Pipeline(_rt.Pipeline):
 class Addresses_ReserveResults_Promise(Addresses_ReserveResults_Pipeline, _rt.PendingCall[Addresses_ReserveResults]): __slots__ = ()
 
 class Addresses(_rt.Client, id=0xe9ceff8fab88fec6):
-    """The addresses of a node that were granted, and no others."""
+    """Gives access to only the granted addresses of a node."""
     __slots__ = ()
     ReserveParams: _rt.TypeAlias = "Addresses_ReserveParams"
     ReserveResults: _rt.TypeAlias = "Addresses_ReserveResults"
     Server: _rt.TypeAlias = "Addresses_Server"
     @_rt.method(0)
     def reserve(self, **params: _rt.Unpack[Addresses_ReserveParams_Fields]) -> Addresses_ReserveResults_Promise:
-        """Takes an address. A process that is spawned with the site as its capability `serve` is the leader of those that
-        answer there. An address that is not used is given back when nobody holds the site any more.
+        """Reserve an address. A process that is spawned with the site as its `serve` capability becomes the leader
+        of the site's workers. An unused address is freed when the site is released.
         """
         ...
 class Addresses_Server(_rt.Server, client=Addresses):
@@ -125,15 +125,15 @@ class Site(_rt.Client, id=0xd3b031f716c8f756):
     def url(self) -> Site_UrlResults_Promise: ...
     @_rt.method(1)
     def ready(self) -> _rt.Empty_Promise:
-        """Answers once the program has started there."""
+        """Returns once the application has started."""
         ...
     @_rt.method(2)
     def drain(self, **params: _rt.Unpack[Site_DrainParams_Fields]) -> _rt.Empty_Promise:
-        """Takes no more requests, lets those that were begun be answered for so long, and ends the program."""
+        """Stop accepting requests, wait up to `seconds` for those in progress, and end the program."""
         ...
     @_rt.method(3)
     def connect(self) -> Site_ConnectResults_Promise:
-        """A connection to the site, for whoever cannot reach its address."""
+        """Open a connection to the site, for callers that cannot reach its address."""
         ...
 class Site_Server(_rt.Server, client=Site):
     __slots__ = ()

@@ -1,49 +1,52 @@
 @0xd5f1c3a08e6b4927;
-# The store of a cluster: keys and values with versions, transactions, watches and leases.
+# The cluster's key-value store, with versions, transactions, watches and leases.
 #
-# A key is text of 1 to 1,024 bytes. Each change of the store has a revision, which counts up; an item's version is the
+# A key is 1 to 1,024 bytes of text. Each change increments the store's revision. An item's version is the
 # revision of its last write.
 
 using Raft = import "raft.capnp";
 
 interface Store {
   get @0 (keys :List(Text)) -> (items :List(Item), revision :UInt64);
-  # The items of those keys that exist, as of some moment during the call.
+  # Return the items for the keys that exist. The read is linearizable.
 
   list @1 (prefix :Text, after :Text, limit :UInt32) -> (items :List(Item), more :Bool, revision :UInt64);
-  # The items whose keys begin with `prefix` and stand behind `after`, by key: at most `limit`, or 1000. Where `more` is
-  # true, there are further ones; changes since the first of several answers are told by `watch`.
+  # List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
+  # `more` is true if another page follows. Use `watch` to get the changes made since the first page.
 
   commit @2 (transaction :Transaction) -> (done :Bool, revision :UInt64, found :List(Item));
-  # Do all writes of a transaction, or none where a version is not as expected: `found` then has the items of the
-  # expected keys that exist. `revision` is the version of what was written.
+  # Apply a transaction atomically. If an expected version does not match, nothing is written, and `found`
+  # contains the expected keys that exist. `revision` is the version of the written items.
 
   watch @3 (prefix :Text, since :UInt64) -> (events :List(Event), revision :UInt64, compacted :Bool);
-  # The changes after revision `since` of keys that begin with `prefix`, oldest first, as soon as there is one; the next
-  # question is since the `revision` of the answer. `compacted`: some of them are not kept any more; read the items anew.
+  # Wait for changes after revision `since` to keys that start with `prefix`, and return them oldest first.
+  # Pass the returned `revision` to the next call. If `compacted` is true, some changes are no longer
+  # available: list the items again.
 
   lease @4 (seconds :Float64) -> (lease :Lease, number :UInt64);
-  # A lease, whose end deletes the keys that were last written with it. It ends when nobody holds it any more, or where
-  # its holder cannot be reached, after `seconds`. Numbers of leases grow.
+  # Create a lease. When it ends, the keys that were last written with it are deleted. It ends when it is
+  # released, or after its holder has been unreachable for `seconds`. Lease numbers increase monotonically.
 
   narrow @5 (prefix :Text, readOnly :Bool) -> (store :Store);
-  # The keys that begin with `prefix`, by the rest of their names. Nothing else can be reached.
+  # Return a view restricted to the keys that start with `prefix`, with that prefix removed.
 
   recover @6 () -> (store :Text);
-  # Where most nodes of the store are lost for good: have the node that answers begin a new store with what its copy has.
-  # What was written last may be missing. Nodes of the old store that come back give way to the new one. For holders who
-  # may do everything with the store.
+  # Recover from a permanent loss of quorum: the responding node creates a new store from its replica. The
+  # latest writes may be lost. Returning nodes of the old store switch to the new one. Requires full access to
+  # the store.
 
   status @7 () -> (store :Text, nodes :List(Replica), problems :List(Text));
-  # The members of the embedded store, and problems that need an operator. Needs no quorum. For handles of the whole store.
+  # Return the members of the embedded store, and problems that need an operator. Needs no quorum. Requires
+  # access to the whole store.
 
   removeMember @8 (member :UInt64) -> ();
-  # Remove a member from the Raft group, unless that would cost the quorum. For handles that may write the whole store.
+  # Remove a member from the Raft group, unless the group would lose its quorum. Requires write access to the
+  # whole store.
 }
 
 interface Lease {
   end @0 ();
-  # End it now.
+  # Revoke the lease immediately.
 }
 
 struct Item {
@@ -51,9 +54,9 @@ struct Item {
   value   @1 :Data;
   version @2 :UInt64;
   created @3 :UInt64;
-  # The revision at which the key began to exist.
+  # The revision at which the key was created.
   lease   @4 :UInt64;
-  # The lease whose end deletes the key; zero: none.
+  # The lease that the key is attached to, or 0 for none.
 }
 
 struct Event {
@@ -70,15 +73,15 @@ struct Transaction {
   puts     @1 :List(Put);
   deletes  @2 :List(Text);
   lease    @3 :UInt64;
-  # The lease that the written keys end with; zero: none.
+  # The lease to attach the written keys to, or 0 for none.
   blobs    @4 :List(Data);
-  # The CIDs of blobs that the written values name. Several nodes keep them before the answer, and as long as one of the
-  # values is there.
+  # The CIDs of the blobs that the written values reference. They are replicated before the commit returns,
+  # and retained as long as one of the values exists.
 
   struct Expected {
     key     @0 :Text;
     version @1 :UInt64;
-    # Zero: the key does not exist.
+    # 0 means that the key must not exist.
   }
 
   struct Put {
@@ -88,37 +91,40 @@ struct Transaction {
 }
 
 interface Member {
-  # What a node of a cluster gives to the other nodes for the store that they keep together.
+  # The interface through which the nodes of a cluster replicate the key-value store.
 
   copy @0 () -> (store :Text, member :UInt64, empty :Bool, replaced :List(Text));
-  # What this node has: the identity of the store, its number in the group that keeps it, whether nothing was ever
-  # written, and which stores this one has replaced.
+  # Describe this node's replica: the store's id, its Raft member id, whether it has never been written to,
+  # and the stores that it replaced.
 
   store @1 () -> (store :Store);
-  # The store as this node serves it. Founds one where the cluster has none.
+  # Return the store as served by this node. Creates one if the cluster has none.
 
   raft @2 (store :Text, member :UInt64) -> (raft :Raft.Raft);
-  # The member here, for the member with that number; 0: for one that only writes and reads. Fails where this node has
-  # another store, or none.
+  # Return the local Raft member, for use by the peer with id `member`, or by a client that only reads and
+  # writes if that is 0. Fails if this node has a different store, or none.
 
   join @3 (store :Text) -> (member :UInt64);
-  # Take part in a store, with an empty log: the number of the new member. What this node had of the same store is put
-  # aside; fails where it has another one with content.
+  # Join a store with an empty log, and return the new member id. An existing replica of the same store is set
+  # aside. Fails if this node has a different store that is not empty.
 
   alive @4 (start :UInt64) -> ();
-  # Answers when the node stops, and at once where this is not its start with that number.
+  # Returns when the node stops, or immediately if `start` does not identify its current run.
 
   named @5 (number :UInt64) -> (capability :Capability);
-  # What is kept here under a name that the whole cluster knows, by the number in the name's record in the store. Fails
-  # where it is not kept any more, and as `disconnected` where its provider is gone.
+  # Return a local capability that is registered under a cluster-wide name, given the number in the name's
+  # record. Fails if it is no longer registered, or with `disconnected` if its provider is gone.
 
   keep @6 (cid :Data, owner :Text, session :Bool, until :Int64, shared :Bool, limited :Bool) -> ();
-  # Fetch a blob, and keep it for as long as the store names it. `owner`: the account that holds it.
-  # `shared`: other accounts can read it. `limited`: refuse it if the owner would exceed its limit on this node.
-  # `session`: keep it as a saved session, until that moment (seconds from the epoch; 0: for ever) or `forget`.
+  # Fetch a blob, and retain it as long as the store references it. `owner`: the account that holds it.
+  # `shared`: other accounts can read it. `limited`: reject it if the owner would exceed its quota on this
+  # node.
+  # `session`: retain it as a saved session, until `forget` or the time `until` (seconds since the epoch; 0
+  # for no expiry).
 
   forget @7 (cid :Data, owner :Text) -> ();
-  # Remove a session that was kept so, or release the owner's hold on a blob that the store no longer names. No effect where there is none.
+  # Delete a saved session stored by `keep`, or release the owner's hold on a blob that the store no longer
+  # references. Has no effect if neither exists.
 
   backups @8 () -> (backups :Capability);
   # `backup.capnp:Backups`, for a node that has no replica of its own.
@@ -130,7 +136,7 @@ interface Member {
   # The state of this node's replica.
 
   remove @11 (member :UInt64) -> ();
-  # Have this node's replica remove a member from its group.
+  # Ask this node's replica to remove a member from its Raft group.
 }
 
 struct Replica {

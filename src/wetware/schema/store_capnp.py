@@ -1,8 +1,8 @@
 """Generated from store.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-The store of a cluster: keys and values with versions, transactions, watches and leases.
+The cluster's key-value store, with versions, transactions, watches and leases.
 
-A key is text of 1 to 1,024 bytes. Each change of the store has a revision, which counts up; an item's version is the
+A key is 1 to 1,024 bytes of text. Each change increments the store's revision. An item's version is the
 revision of its last write.
 """
 
@@ -218,50 +218,55 @@ class Store(_rt.Client, id=0xda182c6dd6978577):
     Server: _rt.TypeAlias = "Store_Server"
     @_rt.method(0)
     def get(self, **params: _rt.Unpack[Store_GetParams_Fields]) -> Store_GetResults_Promise:
-        """The items of those keys that exist, as of some moment during the call."""
+        """Return the items for the keys that exist. The read is linearizable."""
         ...
     @_rt.method(1)
     def list(self, **params: _rt.Unpack[Store_ListParams_Fields]) -> Store_ListResults_Promise:
-        """The items whose keys begin with `prefix` and stand behind `after`, by key: at most `limit`, or 1000. Where `more` is
-        true, there are further ones; changes since the first of several answers are told by `watch`.
+        """List the items whose keys start with `prefix` and sort after `after`, by key: at most `limit`, up to 1000.
+        `more` is true if another page follows. Use `watch` to get the changes made since the first page.
         """
         ...
     @_rt.method(2)
     def commit(self, **params: _rt.Unpack[Store_CommitParams_Fields]) -> Store_CommitResults_Promise:
-        """Do all writes of a transaction, or none where a version is not as expected: `found` then has the items of the
-        expected keys that exist. `revision` is the version of what was written.
+        """Apply a transaction atomically. If an expected version does not match, nothing is written, and `found`
+        contains the expected keys that exist. `revision` is the version of the written items.
         """
         ...
     @_rt.method(3)
     def watch(self, **params: _rt.Unpack[Store_WatchParams_Fields]) -> Store_WatchResults_Promise:
-        """The changes after revision `since` of keys that begin with `prefix`, oldest first, as soon as there is one; the next
-        question is since the `revision` of the answer. `compacted`: some of them are not kept any more; read the items anew.
+        """Wait for changes after revision `since` to keys that start with `prefix`, and return them oldest first.
+        Pass the returned `revision` to the next call. If `compacted` is true, some changes are no longer
+        available: list the items again.
         """
         ...
     @_rt.method(4)
     def lease(self, **params: _rt.Unpack[Store_LeaseParams_Fields]) -> Store_LeaseResults_Promise:
-        """A lease, whose end deletes the keys that were last written with it. It ends when nobody holds it any more, or where
-        its holder cannot be reached, after `seconds`. Numbers of leases grow.
+        """Create a lease. When it ends, the keys that were last written with it are deleted. It ends when it is
+        released, or after its holder has been unreachable for `seconds`. Lease numbers increase monotonically.
         """
         ...
     @_rt.method(5)
     def narrow(self, **params: _rt.Unpack[Store_NarrowParams_Fields]) -> Store_NarrowResults_Promise:
-        """The keys that begin with `prefix`, by the rest of their names. Nothing else can be reached."""
+        """Return a view restricted to the keys that start with `prefix`, with that prefix removed."""
         ...
     @_rt.method(6)
     def recover(self) -> Store_RecoverResults_Promise:
-        """Where most nodes of the store are lost for good: have the node that answers begin a new store with what its copy has.
-        What was written last may be missing. Nodes of the old store that come back give way to the new one. For holders who
-        may do everything with the store.
+        """Recover from a permanent loss of quorum: the responding node creates a new store from its replica. The
+        latest writes may be lost. Returning nodes of the old store switch to the new one. Requires full access to
+        the store.
         """
         ...
     @_rt.method(7)
     def status(self) -> Store_StatusResults_Promise:
-        """The members of the embedded store, and problems that need an operator. Needs no quorum. For handles of the whole store."""
+        """Return the members of the embedded store, and problems that need an operator. Needs no quorum. Requires
+        access to the whole store.
+        """
         ...
     @_rt.method(8)
     def remove_member(self, **params: _rt.Unpack[Store_RemoveMemberParams_Fields]) -> _rt.Empty_Promise:
-        """Remove a member from the Raft group, unless that would cost the quorum. For handles that may write the whole store."""
+        """Remove a member from the Raft group, unless the group would lose its quorum. Requires write access to the
+        whole store.
+        """
         ...
 class Store_Server(_rt.Server, client=Store):
     __slots__ = ()
@@ -309,7 +314,7 @@ class Lease(_rt.Client, id=0xbf0662d0547fb718):
     Server: _rt.TypeAlias = "Lease_Server"
     @_rt.method(0)
     def end(self) -> _rt.Empty_Promise:
-        """End it now."""
+        """Revoke the lease immediately."""
         ...
 class Lease_Server(_rt.Server, client=Lease):
     __slots__ = ()
@@ -322,8 +327,8 @@ class Item(_rt.StructReader, size=(3, 2), id=0xf6bffdd11259d58f):
     key: _rt.Text = _rt.at(0)
     value: _rt.Data = _rt.at(1)
     version: _rt.UInt64 = _rt.at(0)
-    created: _rt.UInt64 = _rt.at(1, doc="""The revision at which the key began to exist.""")
-    lease: _rt.UInt64 = _rt.at(2, doc="""The lease whose end deletes the key; zero: none.""")
+    created: _rt.UInt64 = _rt.at(1, doc="""The revision at which the key was created.""")
+    lease: _rt.UInt64 = _rt.at(2, doc="""The lease that the key is attached to, or 0 for none.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Item_Fields]) -> Item_Builder:
         return _rt.new_message(Item_Builder, fields)
@@ -348,7 +353,7 @@ class Transaction_Expected(_rt.StructReader, size=(1, 1), id=0xf998d8b77bd5727e)
     __slots__ = ()
     Builder: _rt.TypeAlias = "Transaction_Expected_Builder"
     key: _rt.Text = _rt.at(0)
-    version: _rt.UInt64 = _rt.at(0, doc="""Zero: the key does not exist.""")
+    version: _rt.UInt64 = _rt.at(0, doc="""0 means that the key must not exist.""")
     @staticmethod
     def new(**fields: _rt.Unpack[Transaction_Expected_Fields]) -> Transaction_Expected_Builder:
         return _rt.new_message(Transaction_Expected_Builder, fields)
@@ -374,9 +379,9 @@ class Transaction(_rt.StructReader, size=(1, 4), id=0xc12db990a4fdddef):
     expected: _rt.StructList[Transaction_Expected, Transaction_Expected_Builder, Transaction_Expected_Fields] = _rt.at(0)
     puts: _rt.StructList[Transaction_Put, Transaction_Put_Builder, Transaction_Put_Fields] = _rt.at(1)
     deletes: _rt.TextList = _rt.at(2)
-    lease: _rt.UInt64 = _rt.at(0, doc="""The lease that the written keys end with; zero: none.""")
-    blobs: _rt.DataList = _rt.at(3, doc="""The CIDs of blobs that the written values name. Several nodes keep them before the answer, and as long as one of the
-    values is there.
+    lease: _rt.UInt64 = _rt.at(0, doc="""The lease to attach the written keys to, or 0 for none.""")
+    blobs: _rt.DataList = _rt.at(3, doc="""The CIDs of the blobs that the written values reference. They are replicated before the commit returns,
+    and retained as long as one of the values exists.
     """)
     @staticmethod
     def new(**fields: _rt.Unpack[Transaction_Fields]) -> Transaction_Builder:
@@ -575,7 +580,7 @@ class Member_RemoveParams(_rt.StructReader, size=(1, 0), id=0xd410bf02ff50d9b5):
 class Member_RemoveParams_Builder(Member_RemoveParams, _rt.StructBuilder): __slots__ = ()
 
 class Member(_rt.Client, id=0x897d988b975c0865):
-    """What a node of a cluster gives to the other nodes for the store that they keep together."""
+    """The interface through which the nodes of a cluster replicate the key-value store."""
     __slots__ = ()
     CopyParams: _rt.TypeAlias = "_rt.Empty"
     CopyResults: _rt.TypeAlias = "Member_CopyResults"
@@ -604,46 +609,50 @@ class Member(_rt.Client, id=0x897d988b975c0865):
     Server: _rt.TypeAlias = "Member_Server"
     @_rt.method(0)
     def copy(self) -> Member_CopyResults_Promise:
-        """What this node has: the identity of the store, its number in the group that keeps it, whether nothing was ever
-        written, and which stores this one has replaced.
+        """Describe this node's replica: the store's id, its Raft member id, whether it has never been written to,
+        and the stores that it replaced.
         """
         ...
     @_rt.method(1)
     def store(self) -> Member_StoreResults_Promise:
-        """The store as this node serves it. Founds one where the cluster has none."""
+        """Return the store as served by this node. Creates one if the cluster has none."""
         ...
     @_rt.method(2)
     def raft(self, **params: _rt.Unpack[Member_RaftParams_Fields]) -> Member_RaftResults_Promise:
-        """The member here, for the member with that number; 0: for one that only writes and reads. Fails where this node has
-        another store, or none.
+        """Return the local Raft member, for use by the peer with id `member`, or by a client that only reads and
+        writes if that is 0. Fails if this node has a different store, or none.
         """
         ...
     @_rt.method(3)
     def join(self, **params: _rt.Unpack[Member_JoinParams_Fields]) -> Member_JoinResults_Promise:
-        """Take part in a store, with an empty log: the number of the new member. What this node had of the same store is put
-        aside; fails where it has another one with content.
+        """Join a store with an empty log, and return the new member id. An existing replica of the same store is set
+        aside. Fails if this node has a different store that is not empty.
         """
         ...
     @_rt.method(4)
     def alive(self, **params: _rt.Unpack[Member_AliveParams_Fields]) -> _rt.Empty_Promise:
-        """Answers when the node stops, and at once where this is not its start with that number."""
+        """Returns when the node stops, or immediately if `start` does not identify its current run."""
         ...
     @_rt.method(5)
     def named(self, **params: _rt.Unpack[Member_NamedParams_Fields]) -> Member_NamedResults_Promise:
-        """What is kept here under a name that the whole cluster knows, by the number in the name's record in the store. Fails
-        where it is not kept any more, and as `disconnected` where its provider is gone.
+        """Return a local capability that is registered under a cluster-wide name, given the number in the name's
+        record. Fails if it is no longer registered, or with `disconnected` if its provider is gone.
         """
         ...
     @_rt.method(6)
     def keep(self, **params: _rt.Unpack[Member_KeepParams_Fields]) -> _rt.Empty_Promise:
-        """Fetch a blob, and keep it for as long as the store names it. `owner`: the account that holds it.
-        `shared`: other accounts can read it. `limited`: refuse it if the owner would exceed its limit on this node.
-        `session`: keep it as a saved session, until that moment (seconds from the epoch; 0: for ever) or `forget`.
+        """Fetch a blob, and retain it as long as the store references it. `owner`: the account that holds it.
+        `shared`: other accounts can read it. `limited`: reject it if the owner would exceed its quota on this
+        node.
+        `session`: retain it as a saved session, until `forget` or the time `until` (seconds since the epoch; 0
+        for no expiry).
         """
         ...
     @_rt.method(7)
     def forget(self, **params: _rt.Unpack[Member_ForgetParams_Fields]) -> _rt.Empty_Promise:
-        """Remove a session that was kept so, or release the owner's hold on a blob that the store no longer names. No effect where there is none."""
+        """Delete a saved session stored by `keep`, or release the owner's hold on a blob that the store no longer
+        references. Has no effect if neither exists.
+        """
         ...
     @_rt.method(8)
     def backups(self) -> Member_BackupsResults_Promise:
@@ -659,7 +668,7 @@ class Member(_rt.Client, id=0x897d988b975c0865):
         ...
     @_rt.method(11)
     def remove(self, **params: _rt.Unpack[Member_RemoveParams_Fields]) -> _rt.Empty_Promise:
-        """Have this node's replica remove a member from its group."""
+        """Ask this node's replica to remove a member from its Raft group."""
         ...
 class Member_Server(_rt.Server, client=Member):
     __slots__ = ()

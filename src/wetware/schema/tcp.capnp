@@ -1,34 +1,34 @@
 @0xcf76814528eb8389;
-# Streams of bytes, and connections to the outside.
+# Byte streams and outbound TCP connections.
 
 interface ByteSource {
-  # Bytes that whoever wants them asks for, so that nothing is sent faster than it is used.
+  # A byte stream that the reader pulls from, which provides backpressure.
 
   pull @0 (limit :UInt32 = 65536) -> (content :Data);
-  # At least one byte and at most `limit`; none at the end. Several calls may be under way: they are answered in order.
+  # Read 1 to `limit` bytes, or none at the end of the stream. Concurrent calls are answered in order.
 }
 
 interface Connection extends(ByteSource) {
-  # One connection. It is closed when nobody holds it any more.
+  # A TCP connection. It is closed when its last reference is released.
 
   write @0 (content :Data) -> stream;
-  # At most 1 MiB.
+  # Write at most 1 MiB.
 
   end @1 () -> ();
-  # Answers when everything that was written has left; the other side then reads the end. Reading goes on.
+  # Flush and close the writing side, so that the peer reads end-of-file. Reading remains possible.
 }
 
 interface Dialer {
-  # Connects to the hosts and ports that were granted, and to no others.
+  # Connects to the granted hosts and ports only.
 
   connect @0 (host :Text, port :UInt16) -> (connection :Connection);
-  # Without a host: to the one place that was granted, where there is one.
+  # If `host` is empty and exactly one address was granted, connect to that address.
 
   narrowed @1 (hosts :List(Text)) -> (dialer :Dialer, revoker :Revoker);
-  # The same for somebody who is to reach no more than these: `HOST:PORT` each, as a grant has them.
+  # Return a revocable dialer that is restricted to these addresses, each given as `HOST:PORT` as in a grant.
 }
 
 interface Revoker {
   revoke @0 () -> ();
-  # From now on what came with this one answers no call, and what came through it is closed.
+  # Revoke the associated capability: further calls fail, and connections opened through it are closed.
 }

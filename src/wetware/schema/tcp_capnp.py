@@ -1,6 +1,6 @@
 """Generated from tcp.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-Streams of bytes, and connections to the outside.
+Byte streams and outbound TCP connections.
 """
 
 # ruff: noqa
@@ -33,14 +33,14 @@ class ByteSource_PullResults_Builder(ByteSource_PullResults, _rt.StructBuilder):
 class ByteSource_PullResults_Promise(_rt.PendingCall[ByteSource_PullResults]): __slots__ = ()
 
 class ByteSource(_rt.Client, id=0x9ce6df511cdc9be6):
-    """Bytes that whoever wants them asks for, so that nothing is sent faster than it is used."""
+    """A byte stream that the reader pulls from, which provides backpressure."""
     __slots__ = ()
     PullParams: _rt.TypeAlias = "ByteSource_PullParams"
     PullResults: _rt.TypeAlias = "ByteSource_PullResults"
     Server: _rt.TypeAlias = "ByteSource_Server"
     @_rt.method(0)
     def pull(self, **params: _rt.Unpack[ByteSource_PullParams_Fields]) -> ByteSource_PullResults_Promise:
-        """At least one byte and at most `limit`; none at the end. Several calls may be under way: they are answered in order."""
+        """Read 1 to `limit` bytes, or none at the end of the stream. Concurrent calls are answered in order."""
         ...
 class ByteSource_Server(_rt.Server, client=ByteSource):
     __slots__ = ()
@@ -59,7 +59,7 @@ class Connection_WriteParams(_rt.StructReader, size=(0, 1), id=0xa01b7d6aed2093c
 class Connection_WriteParams_Builder(Connection_WriteParams, _rt.StructBuilder): __slots__ = ()
 
 class Connection(ByteSource, id=0xd11b2012f69d81b5):
-    """One connection. It is closed when nobody holds it any more."""
+    """A TCP connection. It is closed when its last reference is released."""
     __slots__ = ()
     WriteParams: _rt.TypeAlias = "Connection_WriteParams"
     EndParams: _rt.TypeAlias = "_rt.Empty"
@@ -67,11 +67,11 @@ class Connection(ByteSource, id=0xd11b2012f69d81b5):
     Server: _rt.TypeAlias = "Connection_Server"
     @_rt.method(0)
     def write(self, **params: _rt.Unpack[Connection_WriteParams_Fields]) -> _rt.Awaitable[None]:
-        """At most 1 MiB."""
+        """Write at most 1 MiB."""
         ...
     @_rt.method(1)
     def end(self) -> _rt.Empty_Promise:
-        """Answers when everything that was written has left; the other side then reads the end. Reading goes on."""
+        """Flush and close the writing side, so that the peer reads end-of-file. Reading remains possible."""
         ...
 class Connection_Server(ByteSource_Server, client=Connection):
     __slots__ = ()
@@ -130,7 +130,7 @@ class Dialer_NarrowedResults_Pipeline(_rt.Pipeline):
 class Dialer_NarrowedResults_Promise(Dialer_NarrowedResults_Pipeline, _rt.PendingCall[Dialer_NarrowedResults]): __slots__ = ()
 
 class Dialer(_rt.Client, id=0xd8e849617c37ce1e):
-    """Connects to the hosts and ports that were granted, and to no others."""
+    """Connects to the granted hosts and ports only."""
     __slots__ = ()
     ConnectParams: _rt.TypeAlias = "Dialer_ConnectParams"
     ConnectResults: _rt.TypeAlias = "Dialer_ConnectResults"
@@ -139,11 +139,11 @@ class Dialer(_rt.Client, id=0xd8e849617c37ce1e):
     Server: _rt.TypeAlias = "Dialer_Server"
     @_rt.method(0)
     def connect(self, **params: _rt.Unpack[Dialer_ConnectParams_Fields]) -> Dialer_ConnectResults_Promise:
-        """Without a host: to the one place that was granted, where there is one."""
+        """If `host` is empty and exactly one address was granted, connect to that address."""
         ...
     @_rt.method(1)
     def narrowed(self, **params: _rt.Unpack[Dialer_NarrowedParams_Fields]) -> Dialer_NarrowedResults_Promise:
-        """The same for somebody who is to reach no more than these: `HOST:PORT` each, as a grant has them."""
+        """Return a revocable dialer that is restricted to these addresses, each given as `HOST:PORT` as in a grant."""
         ...
 class Dialer_Server(_rt.Server, client=Dialer):
     __slots__ = ()
@@ -163,7 +163,7 @@ class Revoker(_rt.Client, id=0xba0fed330aa0ae5b):
     Server: _rt.TypeAlias = "Revoker_Server"
     @_rt.method(0)
     def revoke(self) -> _rt.Empty_Promise:
-        """From now on what came with this one answers no call, and what came through it is closed."""
+        """Revoke the associated capability: further calls fail, and connections opened through it are closed."""
         ...
 class Revoker_Server(_rt.Server, client=Revoker):
     __slots__ = ()

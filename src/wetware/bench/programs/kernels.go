@@ -1,4 +1,4 @@
-// Small programs that compute, the same in C, Go, Rust and Python: `kernels NAME SIZE` prints a result.
+// Compute kernels, identical in C, Go, Rust and Python. `kernels NAME SIZE` prints a result.
 package main
 
 import (
@@ -164,7 +164,7 @@ func hashBlock(state *[8]uint32, block []byte) {
 	}
 }
 
-// The library's is written in assembly, which has no form for WebAssembly.
+// The standard library's version is written in assembly, which is not available for WebAssembly.
 func sha256(size int) uint64 {
 	state := [8]uint32{0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19}
 	kib, last := make([]byte, 1024), make([]byte, 64)
