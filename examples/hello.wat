@@ -1,9 +1,9 @@
-;; The smallest guest that says something: one write to descriptor 1.
+;; The smallest guest with output: one write to descriptor 1.
 (module
   (import "wasi_snapshot_preview1" "fd_write" (func $fd_write (param i32 i32 i32 i32) (result i32)))
   (memory (export "memory") 1)
   (data (i32.const 8) "hello, world\n")
   (func (export "_start")
-    (i32.store (i32.const 0) (i32.const 8))   ;; where the text is
-    (i32.store (i32.const 4) (i32.const 13))  ;; how long it is
+    (i32.store (i32.const 0) (i32.const 8))   ;; the address of the text
+    (i32.store (i32.const 4) (i32.const 13))  ;; its length
     (drop (call $fd_write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 24)))))

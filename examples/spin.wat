@@ -1,4 +1,4 @@
-;; A guest that never ends by itself and asks for nothing: it is there to be paused and killed.
+;; A guest that loops forever and imports nothing, for trying out pause and kill.
 (module
   (func (export "_start")
     (loop $again (br $again))))

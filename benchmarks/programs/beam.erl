@@ -1,5 +1,5 @@
-%% Erlang beside wetware: compiled code that obeys lines on its standard input and answers each with one
-%% line of numbers (microseconds, bytes or calls a second).
+%% The Erlang baseline. It reads commands from standard input, and answers each with one line of numbers
+%% (microseconds, bytes or calls per second).
 -module(beam).
 -export([main/0, echo/0, idle/0, quit/0]).
 
@@ -25,7 +25,7 @@ obey(["spawn", Count]) ->
 obey(["remote", Node, Count]) ->
     Where = list_to_atom(Node),
     timed(list_to_integer(Count), fun() -> {_, R} = spawn_monitor(Where, ?MODULE, quit, []), down(R) end);
-%% bytes of each idle process: by the machine's own count, by the resident size
+%% bytes per idle process: as reported by the VM, and by resident set size
 obey(["memory", Count]) ->
     N = list_to_integer(Count),
     erlang:garbage_collect(),
@@ -35,7 +35,7 @@ obey(["memory", Count]) ->
     Found = [(erlang:memory(processes) - Own) / N, (rss() - Before) / N],
     [Pid ! stop || Pid <- Pids],
     Found;
-%% calls a second to a process of another node: one after the other, 1,000 in flight
+%% calls per second to a process on another node: sequential, and with 1,000 in flight
 obey(["calls", Node, Count]) ->
     N = list_to_integer(Count),
     Pid = spawn(list_to_atom(Node), ?MODULE, echo, []),
@@ -44,7 +44,7 @@ obey(["calls", Node, Count]) ->
     {Many, _} = timer:tc(fun() -> [flight(Pid, 1000) || _ <- lists:seq(1, 20)] end),
     exit(Pid, kill),
     [N / One * 1.0e6, 20 * 1000 / Many * 1.0e6];
-%% waits for the end of another node, and tells the time (of the wall, seconds)
+%% waits for another node to go down, and returns the wall-clock time in seconds
 obey(["watch", Node]) ->
     Pid = spawn(list_to_atom(Node), ?MODULE, idle, []),
     R = monitor(process, Pid),

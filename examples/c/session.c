@@ -1,11 +1,11 @@
-/* A guest that speaks to its host without any library: descriptor 3 is a stream of Cap'n Proto messages.
+/* A guest that calls its host without any library. Descriptor 3 is a stream of Cap'n Proto messages.
 
-       ww run --grant executor session.wasm         prints how many processes its executor shows it
-       ww run --grant executor session.wasm 1000    and how long each of so many calls takes
+       ww run --grant executor session.wasm         prints how many processes are visible to its executor
+       ww run --grant executor session.wasm 1000    also times that many calls
 
-   Three messages go out at once: what the host offers (a Terminal), its `login` (the Session), and `ps` of the
-   executor in that; nothing has been answered by then. Each message is one segment, little-endian as WebAssembly is:
-   the frame, then words. Numbers of interfaces and methods stand in core.capnp and process.capnp.
+   Three requests are pipelined, without waiting for responses: bootstrap (which returns a Terminal), its `login`
+   (which returns the Session), and `ps` on the session's executor. Each message is one little-endian segment,
+   preceded by a frame header. Interface and method ids come from core.capnp and process.capnp.
 
    Compile: python -m ziglang cc -target wasm32-wasi -O2 -s session.c -o session.wasm */
 #include <stdint.h>
@@ -32,7 +32,7 @@ static void fail(const char *what) {
 /* --- writing --- */
 static void add(uint64_t word) { out[++words] = word; } /* out[0] is the frame */
 
-/* A pointer to a struct that begins `offset` words after it. */
+/* Encode a pointer to a struct that starts `offset` words after it. */
 static uint64_t structure(int offset, int data, int pointers) {
     return (uint32_t)offset << 2 | (uint64_t)data << 32 | (uint64_t)pointers << 48;
 }
@@ -44,7 +44,7 @@ static void begin(int kind) {
 }
 
 static void send(void) {
-    out[0] = (uint64_t)words << 32; /* one segment, so long */
+    out[0] = (uint64_t)words << 32; /* frame header: one segment of this length */
     const char *from = (const char *)out;
     size_t left = 8 * (size_t)(words + 1);
     while (left) {
@@ -63,16 +63,16 @@ static void bootstrap(uint32_t question) {
     send();
 }
 
-/* Call a method, without parameters, of what the answer to another question will hold: itself (steps 0), the
-   capability in one of its pointer fields (1), or in a pointer field of the struct in that (2). */
+/* Make a pipelined call without parameters. The target is the answer to question `of` itself (steps 0), the
+   capability in one of its pointer fields (1), or one in a nested struct (2). */
 static void call(uint32_t question, uint64_t interface, int method, uint32_t of, int steps, int first, int second) {
     begin(CALL);
     add(structure(0, 3, 3));
     add(question | (uint64_t)method << 32);
     add(interface);
     add(0);
-    add(structure(2, 1, 1));                               /* target, behind these three pointers */
-    add(structure(5 + (steps ? 1 + steps : 0), 0, 2));     /* params, behind the target */
+    add(structure(2, 1, 1));                               /* target, after these three pointers */
+    add(structure(5 + (steps ? 1 + steps : 0), 0, 2));     /* params, after the target */
     add(0);
     add((uint64_t)1 << 32);                                /* target: a promised answer … */
     add(structure(0, 1, 1));
@@ -105,14 +105,14 @@ static void take(void *to, size_t size) {
     }
 }
 
-/* The word that a struct pointer at `at` points to; all messages that are read here have one segment. */
+/* Return the index of the word that the struct pointer at `at` points to. Assumes a single segment. */
 static int follow(int at, int size) {
     int to = at + 1 + ((int32_t)(uint32_t)in[at] >> 2);
     if ((in[at] & 3) > 1 || to < 1 || to >= size) fail("a message that this program does not understand");
     return to;
 }
 
-/* Read until the answer to a question; the word at which its results begin, and how many pointers they have. */
+/* Read until the answer to a question arrives. Return the index of its results, and their size. */
 static int results(uint32_t question, int *data, int *size) {
     for (;;) {
         uint32_t frame[2];
@@ -121,7 +121,7 @@ static int results(uint32_t question, int *data, int *size) {
         if (frame[0] || *size < 2 || *size > ROOM) fail("a message that this program does not understand");
         take(in, 8 * (size_t)*size);
         int message = follow(0, *size);
-        if ((in[message] & 0xffff) != RETURN) continue; /* a Finish or a Release: nothing of ours */
+        if ((in[message] & 0xffff) != RETURN) continue; /* ignore Finish and Release */
         int answer = follow(message + 1, *size);
         if ((uint32_t)in[answer] != question) continue;
         if (in[answer] >> 48) fail("the call was refused: was an executor granted?");
@@ -137,9 +137,9 @@ int main(int argc, char **argv) {
     int data, size;
     bootstrap(0);
     call(1, TERMINAL, 0, 0, 0, 0, 0); /* login: a struct, whose field 0 is the session */
-    call(2, EXECUTOR, 2, 1, 2, 0, 3); /* ps of field 3 of that: nobody has waited for anything yet */
+    call(2, EXECUTOR, 2, 1, 2, 0, 3); /* ps on the session's field 3, still without waiting */
     int at = results(2, &data, &size);
-    int list = follow(at + data, size); /* a list of structs: its tag says how many */
+    int list = follow(at + data, size); /* a list of structs: its tag holds the count */
     printf("this program sees %d process(es)\n", (int)((uint32_t)in[list] >> 2));
     finish(2);
 

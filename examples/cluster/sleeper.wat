@@ -1,4 +1,4 @@
-;; Sleeps for a day: a service that waits for something to do.
+;; Sleeps for a day, like an idle service.
 (module
   (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
   (memory (export "memory") 1)

@@ -1,4 +1,4 @@
-/* A guest: an ordinary C program. It greets, and shows that nothing was given to it that was not handed over. */
+/* An ordinary C program as a guest. It prints a greeting, and shows that it has no ambient authority. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

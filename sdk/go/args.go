@@ -5,17 +5,17 @@ import (
 	"strconv"
 )
 
-// A process that was started through `exec` has [pid, ppid, cid, args…] for its arguments, as guests of the Go
-// middleware Wetware expect. These functions read them; a program that was spawned, or run from a shell, has its
-// name and then its arguments, as in POSIX: see os.Args.
+// A process started through `exec` has the arguments [pid, ppid, cid, args…], as guests of the Go middleware
+// Wetware expect. These functions read them. A program that was spawned or run from a shell has POSIX-style
+// arguments, starting with its name: see os.Args.
 
-// Pid is the process's own number, 0 where it cannot be told.
+// Pid returns the process's pid, or 0 if it is unknown.
 func Pid() uint32 { return number(0) }
 
-// Ppid is its parent's number, 0 where it cannot be told.
+// Ppid returns the parent's pid, or 0 if it is unknown.
 func Ppid() uint32 { return number(1) }
 
-// Cid names its program, in text; empty where it cannot be told.
+// Cid returns the program's CID as text, or "" if it is unknown.
 func Cid() string {
 	if numbered() {
 		return os.Args[2]
@@ -23,7 +23,7 @@ func Cid() string {
 	return ""
 }
 
-// Args are the arguments themselves, however the process was started.
+// Args returns the program's own arguments, however the process was started.
 func Args() []string {
 	switch {
 	case numbered():

@@ -6,16 +6,16 @@ import (
 	"ww/api"
 )
 
-// Blobs are files and directories that a node keeps by the hash of their content. See docs/blobs.md; API has the methods
-// that are not here.
+// Blobs is a node's store of content-addressed files and directories. See docs/blobs.md. Use API for the
+// methods that are not wrapped here.
 type Blobs struct{ API api.Blobs }
 
-// Blobs are those that were granted; their calls fail with ErrNotGranted where none were.
+// Blobs returns the blob store. Its methods return ErrNotGranted if it was not granted.
 func (s *Session) Blobs() Blobs { return Blobs{api.Blobs(s.Extra("blobs"))} }
 
 const piece = 1 << 20
 
-// Put keeps the content of a file until it is unpinned, and gives its CID in binary form.
+// Put stores and pins a file, and returns its binary CID.
 func (b Blobs) Put(ctx context.Context, name string, content []byte) ([]byte, error) {
 	if !b.API.IsValid() {
 		return nil, ErrNotGranted
@@ -52,8 +52,8 @@ func (b Blobs) Put(ctx context.Context, name string, content []byte) ([]byte, er
 	return cid, err
 }
 
-// Read gives at most limit bytes of a file from an offset on, up to a MiB; none behind its end. The path is empty for a
-// blob that is a file.
+// Read returns at most limit bytes (up to 1 MiB) of a file, starting at offset, or none past its end. The
+// path is empty for a single-file blob.
 func (b Blobs) Read(ctx context.Context, cid []byte, path string, offset uint64, limit uint32) ([]byte, error) {
 	if !b.API.IsValid() {
 		return nil, ErrNotGranted

@@ -8,12 +8,12 @@ import (
 	"ww/api"
 )
 
-// Channel carries values from senders to receivers, each value to one of them, with the semantics of Go's channels. It may
-// be a handle that can do less: then the other methods fail.
+// Channel delivers each value to one receiver, with the semantics of Go's channels. If the handle is
+// restricted, the methods that it does not permit fail.
 type Channel struct{ API api.Chan }
 
-// Send sends the value that put makes in the message's segment. It returns when the value is in the buffer, or, where there
-// is none, when a receiver has it.
+// Send sends the value that put builds in the message's segment. It returns when the value is buffered or, on
+// an unbuffered channel, when a receiver has it.
 func (c Channel) Send(ctx context.Context, put func(*capnp.Segment) (capnp.Ptr, error)) error {
 	answer, release := api.Sender(c.API).Send(ctx, func(p api.Sender_send_Params) error {
 		value, err := put(p.Segment())
@@ -27,8 +27,8 @@ func (c Channel) Send(ctx context.Context, put func(*capnp.Segment) (capnp.Ptr, 
 	return err
 }
 
-// Receive gives the next value to keep, which must copy what it wants to have longer; open is false where the channel is
-// closed and empty. Where keep fails, or the process dies before it returns, the value is in its place again.
+// Receive passes the next value to keep, which must copy anything that it retains. open is false if the
+// channel is closed and empty. If keep fails, or the process dies before it returns, the value is requeued.
 func (c Channel) Receive(ctx context.Context, keep func(capnp.Ptr) error) (open bool, err error) {
 	answer, release := api.Recver(c.API).Take(ctx, nil)
 	defer release()
@@ -49,7 +49,7 @@ func (c Channel) Receive(ctx context.Context, keep func(capnp.Ptr) error) (open 
 	return true, err
 }
 
-// SendText sends a text.
+// SendText sends a string.
 func (c Channel) SendText(ctx context.Context, text string) error {
 	return c.Send(ctx, func(segment *capnp.Segment) (capnp.Ptr, error) {
 		value, err := capnp.NewText(segment, text)
@@ -57,7 +57,7 @@ func (c Channel) SendText(ctx context.Context, text string) error {
 	})
 }
 
-// ReceiveText receives a text; open is false where the channel is closed and empty.
+// ReceiveText receives a string. open is false if the channel is closed and empty.
 func (c Channel) ReceiveText(ctx context.Context) (text string, open bool, err error) {
 	open, err = c.Receive(ctx, func(value capnp.Ptr) error {
 		text = string(value.TextBytes())
@@ -66,7 +66,7 @@ func (c Channel) ReceiveText(ctx context.Context) (text string, open bool, err e
 	return text, open, err
 }
 
-// Close lets nothing be sent any more; what is in the buffer is still received.
+// Close rejects further sends. Buffered values can still be received.
 func (c Channel) Close(ctx context.Context) error {
 	answer, release := api.Closer(c.API).Close(ctx, nil)
 	defer release()

@@ -6,7 +6,7 @@ import (
 	"ww/api"
 )
 
-// Events tell a program to pause and to go on. Receive from both in the program's own loop:
+// Events delivers pause and resume requests. Receive from both channels in the program's main loop:
 //
 //	select {
 //	case <-events.OnPause():
@@ -15,15 +15,15 @@ import (
 //		…
 //	}
 //
-// The host is answered when the program has received the event. A program without Events is held between two
-// instructions instead.
+// The host's call returns once the program has received the event. A program without Events is suspended by
+// the scheduler instead.
 type Events struct {
 	session *Session
 	pause   chan struct{}
 	resume  chan struct{}
 }
 
-// Events registers this program's own handler of pause and resume.
+// Events registers the program's own handler for pause and resume requests.
 func (s *Session) Events(ctx context.Context) (*Events, error) {
 	events := &Events{session: s, pause: make(chan struct{}), resume: make(chan struct{})}
 	if err := s.handle(ctx, api.Events_ServerToClient(events)); err != nil {
@@ -41,18 +41,18 @@ func (s *Session) handle(ctx context.Context, handler api.Events) error {
 	return err
 }
 
-// OnPause receives when the program is to pause.
+// OnPause returns the channel of pause requests.
 func (e *Events) OnPause() <-chan struct{} { return e.pause }
 
-// OnResume receives when it is to go on.
+// OnResume returns the channel of resume requests.
 func (e *Events) OnResume() <-chan struct{} { return e.resume }
 
-// Close gives the handling back to the host. A program that does so while it is asked to pause is held.
+// Close unregisters the handler. If a pause request is pending, the host suspends the program.
 func (e *Events) Close(ctx context.Context) error { return e.session.handle(ctx, api.Events{}) }
 
 // Pause is called by the host.
 func (e *Events) Pause(ctx context.Context, call api.Events_pause) error {
-	call.Go() // a resume is not to wait behind a pause that nobody has received
+	call.Go() // a resume must not wait behind a pause that has not been received
 	return tell(ctx, e.pause)
 }
 

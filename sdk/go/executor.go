@@ -9,13 +9,14 @@ import (
 	"ww/api"
 )
 
-// Executor runs processes. Through it its holder sees himself and what is below him.
+// Executor runs processes. Its holder can see its own process and that process's descendants.
 type Executor struct{ API api.Executor }
 
-// Valid is false for an executor that was not granted.
+// Valid reports whether the executor was granted.
 func (e Executor) Valid() bool { return e.API.IsValid() }
 
-// Grant is what a child receives: all of its authority. What is left out is null. References stay the caller's.
+// Grant lists all capabilities that a child receives. Omitted ones are null. The caller still owns the
+// references.
 type Grant struct {
 	Executor Executor
 	View     api.View
@@ -64,7 +65,8 @@ func (g Grant) fill(session api.Session) error {
 	return nil
 }
 
-// Limits of a process; 0 is the default, and none is above the caller's own.
+// Limits are the resource limits of a process. 0 selects the default, and no limit can exceed the caller's
+// own.
 type Limits struct {
 	Memory      uint64 // bytes
 	Deadline    time.Duration
@@ -73,17 +75,17 @@ type Limits struct {
 	Children    uint32
 	Descriptors uint32
 
-	// Of the process and all below it together; 0 is no limit but the caller's own.
+	// Totals for the process and its descendants. With 0, only the caller's own limits apply.
 	TotalProcesses uint32
 	TotalMemory    uint64 // bytes
 	TotalCPU       time.Duration
 }
 
-// Command is a program to spawn, and everything that it is given.
+// Command describes a program to spawn and everything that it receives.
 type Command struct {
-	Bytecode []byte // or CID, for a program of the bytecode cache
+	Bytecode []byte // or set CID for a program in the bytecode cache
 	CID      []byte
-	Name     string // its argument 0; by default its CID
+	Name     string // argv[0]; defaults to the CID
 	Args     []string
 	Env      map[string]string
 	Grant    Grant
@@ -94,8 +96,8 @@ type Command struct {
 	Stdout, Stderr api.SpawnRequest_Output
 	Channel        api.SpawnRequest_Channel
 
-	Link    bool         // with the caller, before its first instruction
-	Monitor func(Reason) // called once, with why it ended
+	Link    bool         // link it to the caller before it starts
+	Monitor func(Reason) // called once, with the exit reason
 }
 
 // Spawn starts a process, which receives exactly what the command lists.
@@ -208,8 +210,8 @@ func (m monitor) Ended(_ context.Context, call api.MonitorHandler_ended) error {
 	return nil
 }
 
-// Exec runs a program whose arguments are its pid, its parent's, its CID and then args. A ppid of 0 is the
-// caller's own process.
+// Exec runs a program whose arguments are its pid, its parent's pid, its CID and then args. If ppid is 0, the
+// caller is the parent.
 func (e Executor) Exec(ctx context.Context, grant Grant, bytecode []byte, ppid uint32, args ...string) (Process, error) {
 	if !e.Valid() {
 		return Process{}, ErrNotGranted
@@ -240,7 +242,7 @@ func (e Executor) Exec(ctx context.Context, grant Grant, bytecode []byte, ppid u
 	return Process{results.Process().AddRef()}, nil
 }
 
-// ExecCached is Exec for a program of the bytecode cache.
+// ExecCached is like Exec, for a program in the bytecode cache.
 func (e Executor) ExecCached(ctx context.Context, grant Grant, cid []byte, ppid uint32, args ...string) (Process, error) {
 	if !e.Valid() {
 		return Process{}, ErrNotGranted
@@ -280,7 +282,7 @@ func setTexts(list capnp.TextList, texts []string) error {
 	return nil
 }
 
-// Ps lists the live processes that the holder may see, by pid.
+// Ps lists the live processes visible to the holder, sorted by pid.
 func (e Executor) Ps(ctx context.Context) ([]Info, error) {
 	if !e.Valid() {
 		return nil, ErrNotGranted
@@ -304,7 +306,7 @@ func (e Executor) Ps(ctx context.Context) ([]Info, error) {
 	return infos, nil
 }
 
-// Put keeps a program in the bytecode cache; its CID is what ExecCached and Command take.
+// Put stores a program in the bytecode cache, and returns the CID to use with ExecCached and Command.
 func (e Executor) Put(ctx context.Context, bytecode []byte) ([]byte, error) {
 	if !e.Valid() {
 		return nil, ErrNotGranted

@@ -9,39 +9,40 @@ import (
 	"ww/api"
 )
 
-// KV is the cluster's store of keys and values, or the part of it that was granted. See docs/store.md; API has the
-// methods that are not here.
+// KV is the cluster's key-value store, or the granted part of it. See docs/store.md. Use API for the methods
+// that are not wrapped here.
 type KV struct{ API api.Store }
 
-// KV is the store of keys and values; its calls fail with ErrNotGranted where none was granted.
+// KV returns the key-value store. Its methods return ErrNotGranted if it was not granted.
 func (s *Session) KV() KV { return KV{api.Store(s.Extra("store"))} }
 
-// ErrCompacted is what a watch returns where changes after its version are not kept any more: read the items anew.
+// ErrCompacted means that changes after the requested version are no longer available. Read the items again.
 var ErrCompacted = errors.New("ww: some changes after this version are not kept any more")
 
-// Item is a key with its value; Version is that of its last write.
+// Item is a key and its value. Version is the revision of its last write.
 type Item struct {
 	Key     string
 	Value   []byte
 	Version uint64
 }
 
-// Event is a change of a key: its new value, or its deletion.
+// Event is a change to a key: a new value or a deletion.
 type Event struct {
 	Item
 	Deleted bool
 }
 
-// Writes are writes that happen together, if each key of Expect has the version that is named: 0 for a key that does not
-// exist.
+// Writes is a transaction. It is applied atomically if each key in Expect has the given version, where 0
+// means that the key must not exist.
 type Writes struct {
 	Expect map[string]uint64
 	Put    map[string][]byte
 	Delete []string
-	Lease  *Lease // at its end, what was put is deleted
+	Lease  *Lease // the written keys are deleted when it ends
 }
 
-// Committed is what came of Writes. Where Done is false, nothing was written, and Found has the expected keys as they are.
+// Committed is the result of a transaction. If Done is false, nothing was written, and Found contains the
+// current state of the expected keys.
 type Committed struct {
 	Done    bool
 	Version uint64
@@ -55,7 +56,7 @@ type Lease struct {
 	client api.Lease
 }
 
-// Get is the item of a key; nil where the key does not exist.
+// Get returns the item for a key, or nil if the key does not exist.
 func (k KV) Get(ctx context.Context, key string) (*Item, error) {
 	if !k.API.IsValid() {
 		return nil, ErrNotGranted
@@ -80,7 +81,7 @@ func (k KV) Get(ctx context.Context, key string) (*Item, error) {
 	return &item, err
 }
 
-// Items are those whose keys begin with prefix, by key.
+// Items returns the items whose keys start with prefix, sorted by key.
 func (k KV) Items(ctx context.Context, prefix string) ([]Item, error) {
 	var items []Item
 	for after, more := "", true; more; {
@@ -113,19 +114,19 @@ func (k KV) Items(ctx context.Context, prefix string) ([]Item, error) {
 	return items, nil
 }
 
-// Put writes a value, and gives its version.
+// Put writes a value and returns its version.
 func (k KV) Put(ctx context.Context, key string, value []byte) (uint64, error) {
 	committed, err := k.Commit(ctx, Writes{Put: map[string][]byte{key: value}})
 	return committed.Version, err
 }
 
-// Delete deletes keys, together; those that do not exist are ignored.
+// Delete deletes keys atomically. Missing keys are ignored.
 func (k KV) Delete(ctx context.Context, keys ...string) error {
 	_, err := k.Commit(ctx, Writes{Delete: keys})
 	return err
 }
 
-// Commit does all writes, or none where a key does not have its expected version.
+// Commit applies all writes, or none if a key does not have its expected version.
 func (k KV) Commit(ctx context.Context, writes Writes) (Committed, error) {
 	if !k.API.IsValid() {
 		return Committed{}, ErrNotGranted
@@ -192,8 +193,8 @@ func (w Writes) fill(message api.Transaction) error {
 	return nil
 }
 
-// Changes waits for changes, after a version, of keys that begin with prefix. It gives them, oldest first, and the version
-// to go on from. Begin with the Version of what was read, or of what was written.
+// Changes waits for changes after version since to keys that start with prefix. It returns them oldest first,
+// with the version to pass to the next call. Start with the Version of a read or a write.
 func (k KV) Changes(ctx context.Context, prefix string, since uint64) ([]Event, uint64, error) {
 	if !k.API.IsValid() {
 		return nil, since, ErrNotGranted
@@ -233,7 +234,8 @@ func (k KV) Changes(ctx context.Context, prefix string, since uint64) ([]Event, 
 	return events, results.Revision(), nil
 }
 
-// Lease takes a lease. Its seconds, 1 to 86,400, count only where this process's node cannot be reached.
+// Lease creates a lease. The timeout, 1 to 86,400 seconds, runs only while this process's node is
+// unreachable.
 func (k KV) Lease(ctx context.Context, seconds float64) (*Lease, error) {
 	if !k.API.IsValid() {
 		return nil, ErrNotGranted
@@ -250,7 +252,7 @@ func (k KV) Lease(ctx context.Context, seconds float64) (*Lease, error) {
 	return &Lease{results.Number(), results.Lease().AddRef()}, nil
 }
 
-// End ends the lease, and deletes what was written with it.
+// End revokes the lease and deletes the keys attached to it.
 func (l *Lease) End(ctx context.Context) error {
 	answer, release := l.client.End(ctx, nil)
 	defer release()

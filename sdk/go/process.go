@@ -10,13 +10,13 @@ import (
 	"ww/api"
 )
 
-// Process is a running program, or one that has ended: then everything is answered at once.
+// Process is a running or ended process. Once it has ended, all calls return immediately.
 type Process struct{ API api.Process }
 
-// Release lets go of the process, which runs on.
+// Release releases the handle. The process keeps running.
 func (p Process) Release() { p.API.Release() }
 
-// Wait waits for its end: its own exit code, or the number of its reason (see Reason.Killed …).
+// Wait waits for the process to end, and returns its exit code or a code for the reason (see Reason).
 func (p Process) Wait(ctx context.Context) (uint32, error) {
 	answer, release := p.API.Wait(ctx, nil)
 	defer release()
@@ -27,7 +27,7 @@ func (p Process) Wait(ctx context.Context) (uint32, error) {
 	return results.ExitCode(), nil
 }
 
-// Monitor waits until it has ended and released everything: why it ended, in words.
+// Monitor waits until the process has ended and released its resources, and returns a human-readable reason.
 func (p Process) Monitor(ctx context.Context) (string, error) {
 	answer, release := p.API.Monitor(ctx, nil)
 	defer release()
@@ -38,7 +38,7 @@ func (p Process) Monitor(ctx context.Context) (string, error) {
 	return results.Event()
 }
 
-// Reason is Monitor, for programs to read.
+// Reason is like Monitor, but returns a structured reason.
 func (p Process) Reason(ctx context.Context) (Reason, error) {
 	answer, release := p.API.Reason(ctx, nil)
 	defer release()
@@ -53,7 +53,7 @@ func (p Process) Reason(ctx context.Context) (Reason, error) {
 	return readReason(reason)
 }
 
-// Kill ends it, and all below it.
+// Kill ends the process and its descendants.
 func (p Process) Kill(ctx context.Context) error {
 	answer, release := p.API.Kill(ctx, nil)
 	defer release()
@@ -61,7 +61,7 @@ func (p Process) Kill(ctx context.Context) error {
 	return err
 }
 
-// Link makes the end of either the end of the other.
+// Link links two processes, so that when one ends, so does the other.
 func (p Process) Link(ctx context.Context, other Process) error {
 	answer, release := p.API.Link(ctx, func(q api.Process_link_Params) error {
 		return q.SetOther(other.API.AddRef())
@@ -81,7 +81,7 @@ func (p Process) Unlink(ctx context.Context, other Process) error {
 	return err
 }
 
-// LinkLocal is Link by the pid of a process that the caller may see.
+// LinkLocal is like Link, given the pid of a process that is visible to the caller.
 func (p Process) LinkLocal(ctx context.Context, pid uint32) error {
 	answer, release := p.API.LinkLocal(ctx, func(q api.Process_linkLocal_Params) error {
 		q.SetOther(pid)
@@ -103,7 +103,7 @@ func (p Process) UnlinkLocal(ctx context.Context, pid uint32) error {
 	return err
 }
 
-// Pause asks it to pause, by its own Events if it has them, else by the scheduler's hand.
+// Pause pauses the process through its Events handler, or in the scheduler if it has none.
 func (p Process) Pause(ctx context.Context) error {
 	answer, release := p.API.Pause(ctx, nil)
 	defer release()
@@ -111,7 +111,7 @@ func (p Process) Pause(ctx context.Context) error {
 	return err
 }
 
-// Suspend pauses it by the scheduler's hand in any case.
+// Suspend pauses the process in the scheduler, even if it has a handler.
 func (p Process) Suspend(ctx context.Context) error {
 	answer, release := p.API.Suspend(ctx, nil)
 	defer release()
@@ -119,7 +119,7 @@ func (p Process) Suspend(ctx context.Context) error {
 	return err
 }
 
-// Resume lets it go on.
+// Resume resumes a paused process.
 func (p Process) Resume(ctx context.Context) error {
 	answer, release := p.API.Resume(ctx, nil)
 	defer release()
@@ -127,7 +127,7 @@ func (p Process) Resume(ctx context.Context) error {
 	return err
 }
 
-// ID is a number that no other process of any node has.
+// ID returns the process's cluster-wide unique id.
 func (p Process) ID(ctx context.Context) (int64, error) {
 	answer, release := p.API.Id(ctx, nil)
 	defer release()
@@ -138,7 +138,7 @@ func (p Process) ID(ctx context.Context) (int64, error) {
 	return results.Id(), nil
 }
 
-// Info is what can be told of it now.
+// Info returns the current state of the process.
 func (p Process) Info(ctx context.Context) (Info, error) {
 	answer, release := p.API.Info(ctx, nil)
 	defer release()
@@ -153,8 +153,8 @@ func (p Process) Info(ctx context.Context) (Info, error) {
 	return readInfo(info)
 }
 
-// Bootstrap is the capability that the program offers (Session.Provide), as soon as it does. It fails, and says
-// why, once the process has ended. Release it after use.
+// Bootstrap waits for the capability that the program provides (Session.Provide). Once the process has ended,
+// it fails with the exit reason. Release the capability after use.
 func (p Process) Bootstrap(ctx context.Context) (capnp.Client, error) {
 	answer, release := p.API.Bootstrap(ctx, nil)
 	defer release()
@@ -170,7 +170,7 @@ func (p Process) WriteStdin(ctx context.Context, content []byte) error {
 	return p.API.WriteStdin(ctx, func(q api.Process_writeStdin_Params) error { return q.SetContent(content) })
 }
 
-// CloseStdin ends its stdin, after waiting until all of it was taken.
+// CloseStdin waits until all pending input has been accepted, and closes stdin.
 func (p Process) CloseStdin(ctx context.Context) error {
 	if err := p.API.WaitStreaming(); err != nil {
 		return err
@@ -181,7 +181,7 @@ func (p Process) CloseStdin(ctx context.Context) error {
 	return err
 }
 
-// ReadStdout gives what it wrote, if it was spawned with a capture: at least one byte, or none at the end.
+// ReadStdout returns captured output: at least one byte, or none at the end of the stream.
 func (p Process) ReadStdout(ctx context.Context, limit uint32) ([]byte, error) {
 	answer, release := p.API.ReadStdout(ctx, func(q api.Process_readStdout_Params) error {
 		q.SetLimit(limit)
@@ -196,7 +196,7 @@ func (p Process) ReadStdout(ctx context.Context, limit uint32) ([]byte, error) {
 	return append([]byte(nil), content...), err
 }
 
-// ReadStderr is ReadStdout for its stderr.
+// ReadStderr is like ReadStdout, for stderr.
 func (p Process) ReadStderr(ctx context.Context, limit uint32) ([]byte, error) {
 	answer, release := p.API.ReadStderr(ctx, func(q api.Process_readStderr_Params) error {
 		q.SetLimit(limit)
@@ -211,7 +211,7 @@ func (p Process) ReadStderr(ctx context.Context, limit uint32) ([]byte, error) {
 	return append([]byte(nil), content...), err
 }
 
-// Info is what can be told of a process at one moment.
+// Info is the state of a process at one point in time.
 type Info struct {
 	Pid, Ppid uint32
 	CID       []byte
@@ -222,7 +222,7 @@ type Info struct {
 	CPU       time.Duration
 	Memory    uint64
 	Output    uint64
-	Reason    *Reason // nil while it lives
+	Reason    *Reason // nil until it has ended
 }
 
 func readInfo(wire api.Info) (Info, error) {
@@ -265,12 +265,12 @@ func readInfo(wire api.Info) (Info, error) {
 // Reason is why a process ended.
 type Reason struct {
 	Kind    api.ExitReason_Which
-	Code    uint32  // exited: its code
-	By      uint32  // killed: the parent whose end killed it; 0 where it was asked for
-	Origin  string  // linked: whose end started it
-	Via     string  // linked: the neighbour it came through
-	Limit   string  // limit: which
-	Used    float64 // limit: in its own unit
+	Code    uint32  // exited: the exit code
+	By      uint32  // killed: the parent whose exit killed it, or 0 if it was killed on request
+	Origin  string  // linked: the process that ended first
+	Via     string  // linked: the directly linked process
+	Limit   string  // limit: its name
+	Used    float64 // limit: in the limit's unit
 	Allowed float64
 	Text    string // trapped: the engine's message; nodeLost: the node; limit: how it ended itself then
 }

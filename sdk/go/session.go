@@ -1,11 +1,10 @@
-// Package ww is what a guest uses to talk with its host: the session that it was granted, and the processes that
-// it runs through it.
+// Package ww lets a guest call its host: it provides the granted session, and runs processes through it.
 //
 //	session, err := ww.Connect(ctx)
 //	child, err := session.Executor().Spawn(ctx, ww.Command{Bytecode: program, Link: true})
 //	code, err := child.Wait(ctx)
 //
-// What is not granted is null: a call to it fails, and nothing happens. Compile a guest with
+// A capability that was not granted is null: calls to it fail and have no effect. Compile a guest with
 // GOOS=wasip1 GOARCH=wasm.
 package ww
 
@@ -24,10 +23,10 @@ import (
 	"ww/api"
 )
 
-// Descriptor is where a guest finds its host.
+// Descriptor is the file descriptor of the host connection.
 const Descriptor = 3
 
-// Session is all of a guest's authority, and the connection that it lives on.
+// Session holds all capabilities of a guest, and its connection to the host.
 type Session struct {
 	conn    *rpc.Conn
 	init    api.ProcessInit
@@ -36,12 +35,13 @@ type Session struct {
 	close   sync.Once
 }
 
-// Dial opens the byte stream to the host: accepted from the listener on descriptor 3, or that descriptor itself.
+// Dial opens the byte stream to the host. If descriptor 3 is a listener, it accepts a connection; otherwise
+// it uses the descriptor itself.
 func Dial() (*os.File, error) {
 	descriptor := Descriptor
 	if accepted, _, err := syscall.Accept(Descriptor); err == nil {
 		descriptor = accepted
-		syscall.Close(Descriptor) // there is one connection
+		syscall.Close(Descriptor) // the listener has only one connection
 	}
 	if err := syscall.SetNonblock(descriptor, true); err != nil {
 		return nil, fmt.Errorf("ww: this process was given no connection to its host (descriptor %d): %w", Descriptor, err)
@@ -49,8 +49,8 @@ func Dial() (*os.File, error) {
 	return os.NewFile(uintptr(descriptor), "host"), nil
 }
 
-// Connect opens the connection to the host and logs in. The session lives as long as the connection; the
-// connection as long as the process, unless it is closed.
+// Connect opens the connection to the host and logs in. The session is valid until it is closed or the
+// process ends.
 func Connect(ctx context.Context) (*Session, error) {
 	stream, err := Dial()
 	if err != nil {
@@ -76,7 +76,7 @@ func Connect(ctx context.Context) (*Session, error) {
 	return nil, fmt.Errorf("ww: the host gives no session: %w", err)
 }
 
-// Close ends the connection; every capability that came through it is void then.
+// Close closes the connection, which invalidates every capability obtained through it.
 func (s *Session) Close() error {
 	var err error
 	s.close.Do(func() {
@@ -87,28 +87,28 @@ func (s *Session) Close() error {
 	return err
 }
 
-// Done is closed when the connection has ended, whoever ended it.
+// Done returns a channel that is closed when either side ends the connection.
 func (s *Session) Done() <-chan struct{} { return s.conn.Done() }
 
-// API is the session as its schema has it.
+// API returns the underlying Cap'n Proto struct.
 func (s *Session) API() api.Session { return s.message }
 
-// Host is the name of the machine that the host runs on.
+// Host returns the host name of the node's machine.
 func (s *Session) Host() string {
 	host, _ := s.message.Local().Host()
 	return host
 }
 
-// Executor runs processes; it is not Valid where none was granted.
+// Executor returns the executor. Its Valid method returns false if it was not granted.
 func (s *Session) Executor() Executor { return Executor{s.message.Exec()} }
 
-// View shows the cluster; it is not IsValid where none was granted.
+// View returns the cluster view. Its IsValid method returns false if it was not granted.
 func (s *Session) View() api.View { return s.message.View() }
 
-// CapStore keeps capabilities by name; it is not IsValid where none was granted.
+// CapStore returns the capability store. Its IsValid method returns false if it was not granted.
 func (s *Session) CapStore() api.CapStore { return s.message.CapStore() }
 
-// Extra is the capability of this name; it is not IsValid where none was granted.
+// Extra returns the named capability. Its IsValid method returns false if it was not granted.
 func (s *Session) Extra(name string) capnp.Client {
 	extra, err := s.message.Extra()
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *Session) Extra(name string) capnp.Client {
 	return capnp.Client{}
 }
 
-// Names are those of the extra capabilities.
+// Names returns the names of the extra capabilities.
 func (s *Session) Names() []string {
 	extra, err := s.message.Extra()
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *Session) Names() []string {
 	return names
 }
 
-// Grant is everything that the session holds, to be handed down, or reduced first.
+// Grant returns all capabilities of the session, to pass to a child as they are or after removing some.
 func (s *Session) Grant() Grant {
 	grant := Grant{Executor: s.Executor(), View: s.View(), CapStore: s.CapStore()}
 	for _, name := range s.Names() {
@@ -147,8 +147,8 @@ func (s *Session) Grant() Grant {
 	return grant
 }
 
-// Provide offers a capability to whoever holds this process (see Process.Bootstrap). The session keeps the
-// reference.
+// Provide offers a capability to the holders of this process (see Process.Bootstrap). The session takes
+// ownership of the reference.
 func (s *Session) Provide(ctx context.Context, client capnp.Client) error {
 	answer, release := s.init.Provide(ctx, func(p api.ProcessInit_provide_Params) error {
 		return p.SetCapability(client)
@@ -158,7 +158,7 @@ func (s *Session) Provide(ctx context.Context, client capnp.Client) error {
 	return err
 }
 
-// Process is this process itself: to be linked, watched or paused, by itself or by whoever is given it.
+// Process returns this process, which the guest or another holder can link, monitor or pause.
 func (s *Session) Process(ctx context.Context) (Process, error) {
 	answer, release := s.init.Process(ctx, nil)
 	defer release()
@@ -169,8 +169,8 @@ func (s *Session) Process(ctx context.Context) (Process, error) {
 	return Process{results.Process().AddRef()}, nil
 }
 
-// ErrNotGranted is what a call to a capability that was not granted returns, where the SDK can tell.
+// ErrNotGranted is returned when the SDK detects a call to a capability that was not granted.
 var ErrNotGranted = errors.New("ww: this capability was not granted")
 
-// Bootstrap is what the host offers first; it answers as api.Terminal and as api.ProcessInit.
+// Bootstrap returns the host's bootstrap capability, which implements api.Terminal and api.ProcessInit.
 func (s *Session) Bootstrap() capnp.Client { return capnp.Client(s.init) }

@@ -8,13 +8,14 @@ import (
 	"ww/api"
 )
 
-// Store keeps capabilities by name. See docs/capstore.md; API has the methods that are not here.
+// Store is a registry of named capabilities. See docs/capstore.md. Use API for the methods that are not
+// wrapped here.
 type Store struct{ API api.VersionedStore }
 
-// Store is the capability store; its calls fail with ErrNotGranted where none was granted.
+// Store returns the capability store. Its methods return ErrNotGranted if it was not granted.
 func (s *Session) Store() Store { return Store{api.VersionedStore(s.CapStore())} }
 
-// Set keeps a capability under a name, in the place of one that has it. The reference stays the caller's.
+// Set stores a capability, replacing any with the same name. The caller still owns the reference.
 func (s Store) Set(ctx context.Context, name string, client capnp.Client) error {
 	if !s.API.IsValid() {
 		return ErrNotGranted
@@ -30,7 +31,8 @@ func (s Store) Set(ctx context.Context, name string, client capnp.Client) error 
 	return err
 }
 
-// Get is the capability of a name; it is the caller's to release. It fails where there is none, or its provider is gone.
+// Get returns the named capability, which the caller must release. It fails if the entry is missing or its
+// provider is gone.
 func (s Store) Get(ctx context.Context, name string) (capnp.Client, error) {
 	if !s.API.IsValid() {
 		return capnp.Client{}, ErrNotGranted
@@ -44,7 +46,7 @@ func (s Store) Get(ctx context.Context, name string) (capnp.Client, error) {
 	return results.Cap().AddRef(), nil
 }
 
-// Delete deletes an entry, and tells whether it was there.
+// Delete deletes an entry and reports whether it existed.
 func (s Store) Delete(ctx context.Context, name string) (bool, error) {
 	if !s.API.IsValid() {
 		return false, ErrNotGranted
@@ -58,7 +60,7 @@ func (s Store) Delete(ctx context.Context, name string) (bool, error) {
 	return results.Deleted(), nil
 }
 
-// Claim sets an entry that is not there, or whose provider is gone, and tells whether it has.
+// Claim sets an entry only if it is missing or its provider is gone, and reports whether it did.
 func (s Store) Claim(ctx context.Context, name string, client capnp.Client) (bool, error) {
 	if !s.API.IsValid() {
 		return false, ErrNotGranted

@@ -13,16 +13,15 @@ import (
 	"capnproto.org/go/capnp/v3"
 )
 
-// Each crossing from a guest to its host costs more than the work for a small call, so a stream to the host makes
-// few of them:
+// A host call costs more than handling a small message, so the stream minimises their number:
 //
-//   - What is encoded one after the other leaves in one write, as soon as nothing else is ready to run.
-//   - It reads as much as there is, and waits without looking again where the last read took everything.
+//    - Consecutive messages are sent in one write, as soon as no other goroutine is ready to run.
+//    - A read takes all available data. If the previous read drained the stream, it waits before trying again.
 
 const (
 	closeTime = time.Second
 	readSize  = 64 << 10
-	writeSize = 256 << 10 // what may wait to be written before Encode waits for it
+	writeSize = 256 << 10 // buffered bytes at which Encode blocks
 )
 
 // hostCodec frames messages on the byte stream to the host; it is a transport.Codec.
@@ -32,10 +31,10 @@ type hostCodec struct {
 	file           *os.File
 
 	mu      sync.Mutex
-	room    sync.Cond // signalled when what waited was written
+	room    sync.Cond // signalled when the buffer has been written
 	waiting bytes.Buffer
-	leaving bytes.Buffer // of `write` alone
-	writing bool         // there is something to be written
+	leaving bytes.Buffer // used only by `write`
+	writing bool         // a write is pending
 	begin   chan struct{}
 	closing bool
 	err     error
@@ -53,8 +52,8 @@ func newHostCodec(file *os.File) (*hostCodec, error) {
 	return codec, nil
 }
 
-// Encode has a message written soon, together with those that follow at once. What goes wrong there is told to the
-// next one, and the reader learns it anyway.
+// Encode buffers a message, to be written together with those that follow immediately. A write error is
+// returned by the next call, and the reader also sees the failure.
 func (c *hostCodec) Encode(message *capnp.Message) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +73,7 @@ func (c *hostCodec) Encode(message *capnp.Message) error {
 	return nil
 }
 
-// encodeLarge writes a message that is not worth a copy, once everything before it is written.
+// encodeLarge writes a large message without copying it, after all earlier messages.
 func (c *hostCodec) encodeLarge(message *capnp.Message) error {
 	for c.writing && c.err == nil && !c.closing {
 		c.room.Wait()
@@ -102,7 +101,7 @@ func (c *hostCodec) unusable() error {
 	return c.err
 }
 
-// wake has what waits written; the lock is held.
+// wake schedules a write of the buffer. The caller holds the lock.
 func (c *hostCodec) wake() {
 	if !c.writing {
 		c.writing = true
@@ -113,7 +112,7 @@ func (c *hostCodec) wake() {
 // write runs as long as the stream is open.
 func (c *hostCodec) write() {
 	for range c.begin {
-		runtime.Gosched() // whoever is ready to run may have something to add
+		runtime.Gosched() // let runnable goroutines add their messages
 		c.flush()
 	}
 }
@@ -126,7 +125,7 @@ func (c *hostCodec) flush() {
 		c.mu.Unlock()
 		_, err := c.file.Write(c.leaving.Bytes())
 		if c.leaving.Reset(); c.leaving.Cap() > 2*writeSize {
-			c.leaving = bytes.Buffer{} // a large message is no reason to keep so much
+			c.leaving = bytes.Buffer{} // do not retain the memory of a large message
 		}
 		c.mu.Lock()
 		c.err = err
@@ -136,7 +135,7 @@ func (c *hostCodec) flush() {
 	c.room.Broadcast()
 }
 
-// Close writes what waits, unless the host does not take it, and ends the stream.
+// Close flushes the buffer, if the host accepts it, and closes the stream.
 func (c *hostCodec) Close() error {
 	c.mu.Lock()
 	c.closing = true
@@ -156,7 +155,7 @@ type hostReader struct {
 	raw     syscall.RawConn
 	buffer  []byte
 	left    []byte
-	drained bool // the last read took everything: there may be nothing yet
+	drained bool // the last read took all data, so the next one may find none
 }
 
 func (r *hostReader) Read(into []byte) (int, error) {

@@ -58,7 +58,7 @@ func calls(path string, atOnce []uint64) error {
 	ctx := context.Background()
 	echo := conn.Bootstrap(ctx)
 
-	// flight sends so many calls, and then waits for them
+	// flight sends count calls, and then waits for all of them
 	flight := func(count uint64) error {
 		answers := make([]*capnp.Answer, count)
 		for n := range count {

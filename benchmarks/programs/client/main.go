@@ -1,4 +1,4 @@
-// What benchmarks ask compiled clients to do, so that no client's language decides between two servers.
+// A compiled benchmark client, so that the client's language does not affect a comparison of servers.
 //
 //	client etcd HOST:PORT CLIENTS SECONDS             puts to etcd
 //	client raft SOCKET INTERFACE CLIENTS SECONDS      puts to a Raft member of wetware
@@ -7,8 +7,8 @@
 //	client serve SOCKET                               serves an Echo on go-capnp, until its standard input ends
 //	client calls SOCKET [AT_ONCE]                     calls an Echo
 //
-// Puts print their number a second and the median in milliseconds; calls print how many a second, one after the
-// other and with 1,000 in flight, or with as many as are asked for.
+// For puts, it prints the rate per second and the median latency in milliseconds. For calls, it prints the
+// rate per second, both sequentially and with 1,000 (or the requested number) in flight.
 package main
 
 import (

@@ -17,7 +17,7 @@ const putMethod = 3 // of the interface Raft
 
 var value = make([]byte, 100)
 
-// measure has so many clients put, each to a key of its own, one after the other.
+// measure runs concurrent clients, each of which writes its own key sequentially.
 func measure(clients int, lasting time.Duration, put func(key string) error) error {
 	if err := put("first"); err != nil {
 		return err

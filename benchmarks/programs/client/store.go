@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// A keeper is a store of keys and values, as measurements use it.
+// A keeper is a key-value store under test.
 type keeper interface {
 	put(key string) error
 	get(key string) error
@@ -64,12 +64,13 @@ func keep(store keeper, what string, clients int, lasting time.Duration) error {
 	return fmt.Errorf("there is no %q", what)
 }
 
-// watch prints the changes a second, and the median time in milliseconds from the beginning of a put to its event.
+// watch prints the changes per second, and the median latency in milliseconds from the start of a put to its
+// event.
 func watch(store keeper, lasting time.Duration) error {
 	changes := make(chan time.Time, 1)
 	failed := make(chan error, 1)
 	go func() { failed <- store.watch("watched", changes) }()
-	time.Sleep(100 * time.Millisecond) // the watch has begun
+	time.Sleep(100 * time.Millisecond) // let the watch start
 	var times []float64
 	began := time.Now()
 	for time.Since(began) < lasting {
@@ -155,7 +156,7 @@ func dialStore(path string, id uint64) (wetwareStore, error) {
 	return wetwareStore{conn.Bootstrap(context.Background()), id}, nil
 }
 
-// call sends a call, and gives its results to use before they are released.
+// call sends a call, and passes its results to use before releasing them.
 func (s wetwareStore) call(
 	method uint16, size capnp.ObjectSize, place func(capnp.Struct) error, use func(capnp.Struct) error,
 ) error {
@@ -178,7 +179,7 @@ func text(s capnp.Struct, index uint16, content string) error {
 	return s.SetPtr(index, made.ToPtr())
 }
 
-// one places a list of one struct, and returns the struct.
+// one allocates a list of one struct, and returns the struct.
 func one(s capnp.Struct, index uint16, size capnp.ObjectSize) (capnp.Struct, error) {
 	list, err := capnp.NewCompositeList(s.Segment(), size, 1)
 	if err != nil {

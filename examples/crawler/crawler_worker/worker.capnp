@@ -1,17 +1,17 @@
 @0xd1c5a3f07be94e26;
-# What a worker of the crawler offers to whoever holds its process, and to the other workers.
+# The interfaces that a crawler worker provides to the holder of its process and to other workers.
 
 using Raft = import "/wetware/schema/raft.capnp".Raft;
 
 interface Worker {
   peer @0 (number :UInt32) -> (peer :Peer);
-  # What another worker is to be given.
+  # Return the capability to give to the worker with this number.
 
   meet @1 (number :UInt32, peer :Peer) -> ();
-  # How another worker is reached from now on.
+  # Set the capability through which another worker is reached.
 
   progress @2 () -> (known :UInt32, left :UInt32, workers :List(Progress));
-  # How many pages are known, how many of them are still to be fetched, and who has fetched how many: of all workers.
+  # Return the numbers of known and pending pages, and how many each worker has fetched.
 
   struct Progress {
     number @0 :UInt32;
@@ -23,12 +23,13 @@ interface Worker {
 
 interface Peer {
   raft @0 () -> (raft :Raft);
-  # To agree with; it speaks for one other worker only.
+  # Return this worker's Raft member. It accepts messages from one specific worker only.
 
   finished @1 () -> ();
-  # Answers when this worker knows that nothing is left. Whoever holds this call learns at once when the worker dies.
+  # Returns when this worker knows that the crawl is complete. A pending call detects the worker's death
+  # immediately.
 
   keep @2 (begun :UInt32, report :Data) -> ();
-  # What the other worker has found, to be reported if it dies. It has begun so many reports, and every one but the last
-  # is committed.
+  # Store the caller's results, to be reported if it dies. It has started `begun` reports, and all but the
+  # last are committed.
 }

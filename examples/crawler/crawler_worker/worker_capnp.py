@@ -1,6 +1,6 @@
 """Generated from worker.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-What a worker of the crawler offers to whoever holds its process, and to the other workers.
+The interfaces that a crawler worker provides to the holder of its process and to other workers.
 """
 
 # ruff: noqa
@@ -84,15 +84,15 @@ class Worker(_rt.Client, id=0xfd635006434a39c9):
     Server: _rt.TypeAlias = "Worker_Server"
     @_rt.method(0)
     def peer(self, **params: _rt.Unpack[Worker_PeerParams_Fields]) -> Worker_PeerResults_Promise:
-        """What another worker is to be given."""
+        """Return the capability to give to the worker with this number."""
         ...
     @_rt.method(1)
     def meet(self, **params: _rt.Unpack[Worker_MeetParams_Fields]) -> _rt.Empty_Promise:
-        """How another worker is reached from now on."""
+        """Set the capability through which another worker is reached."""
         ...
     @_rt.method(2)
     def progress(self) -> Worker_ProgressResults_Promise:
-        """How many pages are known, how many of them are still to be fetched, and who has fetched how many: of all workers."""
+        """Return the numbers of known and pending pages, and how many each worker has fetched."""
         ...
 class Worker_Server(_rt.Server, client=Worker):
     __slots__ = ()
@@ -143,16 +143,18 @@ class Peer(_rt.Client, id=0xf9c307f0d39094f4):
     Server: _rt.TypeAlias = "Peer_Server"
     @_rt.method(0)
     def raft(self) -> Peer_RaftResults_Promise:
-        """To agree with; it speaks for one other worker only."""
+        """Return this worker's Raft member. It accepts messages from one specific worker only."""
         ...
     @_rt.method(1)
     def finished(self) -> _rt.Empty_Promise:
-        """Answers when this worker knows that nothing is left. Whoever holds this call learns at once when the worker dies."""
+        """Returns when this worker knows that the crawl is complete. A pending call detects the worker's death
+        immediately.
+        """
         ...
     @_rt.method(2)
     def keep(self, **params: _rt.Unpack[Peer_KeepParams_Fields]) -> _rt.Empty_Promise:
-        """What the other worker has found, to be reported if it dies. It has begun so many reports, and every one but the last
-        is committed.
+        """Store the caller's results, to be reported if it dies. It has started `begun` reports, and all but the
+        last are committed.
         """
         ...
 class Peer_Server(_rt.Server, client=Peer):

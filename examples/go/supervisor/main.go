@@ -1,10 +1,10 @@
-// A guest that runs three workers, each in a process of its own, keeps them alive, and asks them for what they know.
+// A guest that runs three workers in separate processes, restarts them, and calls them.
 //
 //	GOOS=wasip1 GOARCH=wasm go build -o supervisor.wasm .
 //	ww run --grant executor --memory 1GiB supervisor.wasm
 //
-// The supervisor offers its workers a capability of its own (a register of what they have done), and calls the one
-// that each worker offers. One worker fails; a monitor tells of it, and another takes its place.
+// The supervisor gives its workers a capability (a register of their work), and calls the capability that
+// each worker provides. One worker fails; a monitor reports that, and a new worker replaces it.
 package main
 
 import (
@@ -35,8 +35,8 @@ func main() {
 	}
 }
 
-// store is the capability that both sides serve: values by name. The schema is CapStore's; what is kept are
-// capabilities, here each worker's own.
+// store is the capability that both sides serve. It implements CapStore, and here holds each worker's own
+// capability.
 type store struct {
 	mutex sync.Mutex
 	kept  map[string]capnp.Client
@@ -85,7 +85,7 @@ func supervise(ctx context.Context, session *ww.Session) error {
 	if err != nil {
 		return err
 	}
-	program := info.CID // this program: the workers are the same one, with an argument
+	program := info.CID // the workers run this same program, with an argument
 	register := newStore()
 	offered := capnp.Client(api.CapStore_ServerToClient(register))
 
@@ -94,7 +94,7 @@ func supervise(ctx context.Context, session *ww.Session) error {
 	start := func(name, task string) error {
 		worker, err := executor.Spawn(ctx, ww.Command{
 			CID: program, Name: name, Args: []string{task},
-			Grant:  ww.Grant{Extra: map[string]capnp.Client{"register": offered}}, // this, and nothing else
+			Grant:  ww.Grant{Extra: map[string]capnp.Client{"register": offered}}, // its only capability
 			Stdout: api.SpawnRequest_Output_inherit, Stderr: api.SpawnRequest_Output_inherit,
 			Monitor: func(reason ww.Reason) { ended <- fmt.Sprintf("%s %v", name, reason) },
 		})
@@ -106,7 +106,7 @@ func supervise(ctx context.Context, session *ww.Session) error {
 			return err
 		}
 	}
-	fmt.Println("ended:", <-ended) // the third: it is replaced
+	fmt.Println("ended:", <-ended) // the third worker fails and is replaced
 	if err := start("third", "serve"); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func supervise(ctx context.Context, session *ww.Session) error {
 		release()
 		client.Release()
 	}
-	// the end of one is the end of the other
+	// linked processes end together
 	if err := workers["first"].Link(ctx, workers["second"]); err != nil {
 		return err
 	}

@@ -1,15 +1,15 @@
 @0xd3c5f0a4b1e27a91;
-# What the supervisor and its workers have to say to each other.
+# The interfaces between the supervisor and its workers.
 
 interface Worker {
-  # What a worker offers.
+  # Provided by each worker.
 
   count @0 (below :UInt32) -> (primes :UInt32);
-  # How many primes there are below a number.
+  # Count the primes less than `below`.
 }
 
 interface Journal {
-  # What the supervisor hands to each worker, and to nobody else.
+  # Provided by the supervisor, to its workers only.
 
   note @0 (text :Text) -> ();
 }

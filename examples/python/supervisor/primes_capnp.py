@@ -1,6 +1,6 @@
 """Generated from primes.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-What the supervisor and its workers have to say to each other.
+The interfaces between the supervisor and its workers.
 """
 
 # ruff: noqa
@@ -33,14 +33,14 @@ class Worker_CountResults_Builder(Worker_CountResults, _rt.StructBuilder): __slo
 class Worker_CountResults_Promise(_rt.PendingCall[Worker_CountResults]): __slots__ = ()
 
 class Worker(_rt.Client, id=0x8b98253cf6493aa3):
-    """What a worker offers."""
+    """Provided by each worker."""
     __slots__ = ()
     CountParams: _rt.TypeAlias = "Worker_CountParams"
     CountResults: _rt.TypeAlias = "Worker_CountResults"
     Server: _rt.TypeAlias = "Worker_Server"
     @_rt.method(0)
     def count(self, **params: _rt.Unpack[Worker_CountParams_Fields]) -> Worker_CountResults_Promise:
-        """How many primes there are below a number."""
+        """Count the primes less than `below`."""
         ...
 class Worker_Server(_rt.Server, client=Worker):
     __slots__ = ()
@@ -59,7 +59,7 @@ class Journal_NoteParams(_rt.StructReader, size=(0, 1), id=0xa4233c18239953d4):
 class Journal_NoteParams_Builder(Journal_NoteParams, _rt.StructBuilder): __slots__ = ()
 
 class Journal(_rt.Client, id=0x8b2d8f09dc2d3912):
-    """What the supervisor hands to each worker, and to nobody else."""
+    """Provided by the supervisor, to its workers only."""
     __slots__ = ()
     NoteParams: _rt.TypeAlias = "Journal_NoteParams"
     NoteResults: _rt.TypeAlias = "_rt.Empty"

@@ -1,6 +1,6 @@
 """Generated from replica.capnp by `python -m wetware.capnp.generate`; do not edit.
 
-What a replica of the store offers to whoever holds its process: its operator.
+The interface that a replica provides to its operator, the holder of its process.
 """
 
 # ruff: noqa
@@ -69,15 +69,15 @@ class Replica(_rt.Client, id=0x98484052c7181c0d):
     Server: _rt.TypeAlias = "Replica_Server"
     @_rt.method(0)
     def operate(self) -> Replica_OperateResults_Promise:
-        """The member itself: to read, to write, and to change the group."""
+        """Return the Raft member with full access: to read, write and change the membership."""
         ...
     @_rt.method(1)
     def peer(self, **params: _rt.Unpack[Replica_PeerParams_Fields]) -> Replica_PeerResults_Promise:
-        """What another member is to be given: with it that member can speak for itself, and for nobody else."""
+        """Return the capability to give to another member. It accepts Raft messages from that member only."""
         ...
     @_rt.method(2)
     def meet(self, **params: _rt.Unpack[Replica_MeetParams_Fields]) -> _rt.Empty_Promise:
-        """How another member is reached from now on."""
+        """Set the capability through which another member is reached."""
         ...
 class Replica_Server(_rt.Server, client=Replica):
     __slots__ = ()
