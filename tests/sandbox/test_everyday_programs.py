@@ -17,10 +17,16 @@ async def main():
 print(asyncio.run(main()))
 ### tasks in the order of their delays
 import asyncio
-async def late(n):
-    await asyncio.sleep(n / 50)
+async def late(n, due):
+    await due.wait()
     print(n)
-async def main(): await asyncio.gather(*(late(n) for n in (3, 1, 2)))
+async def main():
+    loop = asyncio.get_running_loop()
+    start, events = loop.time(), {n: asyncio.Event() for n in (3, 1, 2)}
+    tasks = [asyncio.create_task(late(n, due)) for n, due in events.items()]
+    await asyncio.sleep(0)
+    for n, due in events.items(): loop.call_at(start + n / 50, due.set)
+    await asyncio.gather(*tasks)
 asyncio.run(main())
 ### a task group that fails
 import asyncio
