@@ -34,7 +34,7 @@ def make():
         ("clean", "clean", [], []),
     ],
 )
-def test_a_command_line_is_split(make, line, command, names, extra):
+def test_command_line_is_parsed_into_command_and_arguments(make, line, command, names, extra):
     assert make.parse(line.split()) == (command, names, extra)
 
 
@@ -60,7 +60,7 @@ dev = ["pytest>=8", "ziglang>=0.14", "zig-not-this==1"]
 """
 
 
-def test_the_demo_needs_the_compilers_only(make):
+def test_demo_setup_installs_only_the_project_and_the_compilers(make):
     assert make.requirements(PYPROJECT, "demo") == (["--editable", "."], ["--no-compile", "ziglang>=0.14"])
     assert make.requirements(PYPROJECT, "dev") == (
         ["--editable", "."],
@@ -90,7 +90,7 @@ def test_a_changed_project_is_installed_into_the_same_environment(make):
     assert make.can_grow(made, wanted)
 
 
-def test_higher_level_extends_the_same_environment(make):
+def test_higher_setup_level_extends_the_same_environment(make):
     for level in ("bare", "demo"):
         made = make.stamp_of(PYPROJECT, level, ["pip"])
         wanted = make.stamp_of(PYPROJECT, "dev", [])

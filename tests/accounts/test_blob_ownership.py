@@ -19,7 +19,7 @@ SHARED = 'grant = ["blobs", "jobs", "secrets", "store"]'
 ITEM = "x" * 300_000
 
 
-async def test_job_items_and_secrets_are_hidden_from_holders_of_blobs(tmp_path):
+async def test_job_items_and_secrets_are_hidden_from_accounts_with_the_blobs_grant(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=SHARED, bob=SHARED) as cluster:
         ada = await cluster.login("ada")
         await ada.client.secrets.set("mail", "token")

@@ -17,7 +17,7 @@ def test_exit_restarts_the_interpreter_with_its_tools():
         assert told(session.run("double(2), 'x' in globals()")) == "[4, False]"
 
 
-def test_limit_is_reported_after_other_errors_and_long_output_is_cut():
+def test_limit_is_reported_after_other_errors_and_long_output_is_truncated():
     source = "import sys\nprint('x' * 200_000)\nprint('old', file=sys.stderr)\nwhile True: pass"
     with Session() as session:
         assert "deadline" in told(session.run(source, timeout=0.3))

@@ -54,7 +54,7 @@ def test_policy_rejects_both_names_of_a_leash_rule_together():
         Policy.parse("[login.leash.http]\nmost = 5\nmax_calls = 6")
 
 
-def test_page_lists_every_renamed_keyword():
+def test_documentation_lists_every_renamed_keyword():
     used = {
         pair
         for path in (ROOT / "src").rglob("*.py")

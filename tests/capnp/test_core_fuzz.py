@@ -302,22 +302,22 @@ def run(inputs, seed):
             raise
 
 
-def test_attacks_that_found_something():
+def test_fuzz_inputs_that_once_found_bugs_are_handled():
     # an unknown message of several segments, echoed with a table of four thousand million capabilities
     attack(random.Random(9561613983959384306))
 
 
-def test_three_thousand_inputs():
+def test_three_thousand_fuzzed_inputs_are_handled():
     run(3_000, seed=7)
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
-def test_a_million_inputs():
+def test_a_million_fuzzed_inputs_are_handled():
     run(1_000_000, seed=None)
 
 
-def test_describing_never_fails():
+def test_describe_accepts_any_mutated_message():
     chance = random.Random(3)
     for _ in range(3000):
         data = mutated(chance)

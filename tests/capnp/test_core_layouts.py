@@ -58,7 +58,7 @@ def exchange():
     return told
 
 
-def test_a_message_reads_the_same_in_another_layout():
+def test_message_decodes_identically_in_another_memory_layout():
     def without_size(line):
         return re.sub(r"\(\d+ bytes\)", "", line)
 
@@ -71,7 +71,7 @@ def test_a_message_reads_the_same_in_another_layout():
         assert without_size(describe(moved(message))) == without_size(line)
 
 
-def test_what_a_finish_gives_back_is_let_go_of_after_the_answers():
+def test_capabilities_released_by_finish_are_freed_after_the_answers_are_sent():
     a, b = SimVat("a"), SimVat("b")
     link = SimLink(a, b, {"b": b.object("root")})
     root = link.connection("a").bootstrap()

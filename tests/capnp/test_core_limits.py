@@ -23,7 +23,7 @@ def limited(**limits):
     return link, a, b, root
 
 
-def test_calls_beyond_the_limit_are_refused_and_nothing_of_them_is_kept():
+def test_calls_beyond_the_limit_are_refused_and_leave_no_state():
     link, a, b, root = limited(calls_in=10)
     answers = [root.send(INTERFACE, 0, content(a.object("x"))) for _ in range(30)]
     link.settle()
@@ -42,7 +42,7 @@ def test_calls_beyond_the_limit_are_refused_and_nothing_of_them_is_kept():
     assert not again.done
 
 
-def test_cancelling_makes_no_room_for_more_than_the_limit():
+def test_cancelled_calls_count_toward_the_limit_while_their_handlers_run():
     link, _a, b, root = limited(calls_in=10)
 
     class Stubborn:
@@ -103,7 +103,7 @@ def test_imports_are_bounded_for_calls_and_results():
     assert len(link.connection("b").exports.entries) == 1
 
 
-def test_a_peer_that_does_not_read_is_not_sent_more_than_the_budget():
+def test_data_sent_to_a_peer_that_does_not_read_stays_within_the_budget():
     link, _a, _b, root = limited(send_bytes=50_000)
     answers = [root.send(INTERFACE, 0, content(text="x" * 20_000)) for _ in range(10)]
     assert [answer.done for answer in answers] == [False] * 3 + [True] * 7
@@ -113,7 +113,7 @@ def test_a_peer_that_does_not_read_is_not_sent_more_than_the_budget():
     assert not again.done
 
 
-def test_results_for_a_peer_that_does_not_read_become_overloaded():
+def test_results_for_a_peer_that_does_not_read_fail_as_overloaded():
     link, _a, b, root = limited(send_bytes=50_000)
     answers = [root.send(INTERFACE, 0, content()) for _ in range(10)]
     link.settle()
@@ -138,13 +138,13 @@ def test_a_message_that_is_too_large_is_refused_by_its_sender():
     assert link.connection("a").error is None
 
 
-def test_a_message_that_is_too_large_ends_the_connection_before_it_is_there():
+def test_oversized_message_ends_the_connection_before_it_is_fully_received():
     link, _a, _b, _root = limited(message_bytes=10_000)
     link.peers["b"].feed((0).to_bytes(4, "little") + (1 << 20).to_bytes(4, "little"))
     assert link.connection("b").error is not None
 
 
-async def test_limits_hold_for_users_too():
+async def test_call_limit_is_enforced_through_the_public_api():
     mine, _ = pair(Lab(), options=Options(limits=Limits(calls_in=4)))
     echo = mine.bootstrap(Echo)
     await echo.ping(n=0)
@@ -163,7 +163,7 @@ async def test_limits_hold_for_users_too():
 @pytest.mark.parametrize(
     ("head", "limit"), [(b"\0\0\0\0\xff\xff\xff\x3f", "message_bytes"), (b"\xff\xff\0\0\1\0\0\0", "segments")]
 )
-def test_the_limit_that_a_message_breaks_stays_known(head, limit):
+def test_connection_records_which_limit_a_message_exceeded(head, limit):
     """Whoever runs the connection can tell a peer that goes too far from one that is garbled."""
     peer = Peer(Agenda())
     peer.feed(head)
@@ -176,7 +176,7 @@ def test_the_limit_that_a_message_breaks_stays_known(head, limit):
     assert garbled.connection.exceeded is None
 
 
-def test_what_breaks_a_limit_behind_an_abort_changes_nothing():
+def test_limit_violation_after_an_abort_does_not_replace_the_abort_error():
     """The abort waits for its turn when the rest comes, and is handled first."""
     left = Peer(Agenda())
     left.connection.abort(FailedError("enough"))

@@ -28,7 +28,7 @@ def chain(vat, length):
     return target, answers
 
 
-def test_a_long_chain_breaks_without_recursion():
+def test_long_promise_chain_breaks_without_recursion():
     vat = SimVat("a")
     target, answers = chain(vat, 3_000)
     target.resolve(BrokenCap(FailedError("it broke")))
@@ -36,7 +36,7 @@ def test_a_long_chain_breaks_without_recursion():
     assert all(isinstance(outcome(answer), FailedError) for answer in answers)
 
 
-def test_a_long_chain_is_cancelled_without_recursion():
+def test_long_promise_chain_is_cancelled_without_recursion():
     vat = SimVat("a")
     _target, answers = chain(vat, 3_000)
     for answer in answers:
@@ -63,7 +63,7 @@ def test_a_long_chain_of_promises_is_followed_without_recursion():
 
 
 @pytest.mark.parametrize("length", [1, 2, 7])
-def test_a_ring_of_promises_breaks(length):
+def test_cycle_of_promises_becomes_broken(length):
     vat = SimVat("a")
     promises = [vat.promise() for _ in range(length)]
     answers = [promise.send(INTERFACE, 0, content()) for promise in promises]
@@ -82,7 +82,7 @@ def test_a_call_sent_to_its_own_result_fails():
     assert "themselves" in str(outcome(answer))
 
 
-def test_what_waited_goes_before_what_comes_after():
+def test_calls_queued_on_a_promise_are_delivered_before_later_calls():
     vat = SimVat("a")
     promise = vat.promise()
     for n in range(3):
@@ -110,7 +110,7 @@ def test_an_answer_settles_once():
     assert answer.failure is None
 
 
-def test_the_same_error_raised_often_keeps_no_frames():
+def test_repeatedly_raised_error_retains_no_traceback():
     broken = BrokenCap(FailedError("gone"))
     for _ in range(3):
         with pytest.raises(FailedError):
@@ -118,7 +118,7 @@ def test_the_same_error_raised_often_keeps_no_frames():
     assert broken.error.__traceback__ is None
 
 
-def test_an_error_in_the_agenda_does_not_lose_the_rest():
+def test_failing_agenda_callback_does_not_drop_later_callbacks():
     vat = SimVat("a")
     done = []
     vat.agenda.post(lambda _: 1 / 0, None)

@@ -26,26 +26,26 @@ def run(seeds, steps):
             gc.collect()  # the simulation's own rings
 
 
-def test_forty_seeds():
+def test_simulation_passes_with_forty_seeds():
     run(range(40), 120)
 
 
-def test_seeds_that_found_something():
+def test_simulation_passes_with_seeds_that_once_found_bugs():
     # results that came by a tail call to their own caller named an object before its embargo was lifted
     run([9034], 150)
 
 
-def test_a_long_run():
+def test_long_simulation_passes():
     run([0], 1500)
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
-def test_ten_thousand_seeds():
+def test_simulation_passes_with_ten_thousand_seeds():
     run(range(1_000, 11_000), 150)
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(600)
-def test_seeds_that_nobody_has_seen():
+def test_simulation_passes_with_random_seeds():
     run(random.SystemRandom().sample(range(1 << 60), 500), 200)

@@ -18,14 +18,14 @@ def make_pair(**options):
     return SimLink(a, b, {"b": root}, **options), a, b, root
 
 
-def test_numbers_come_again_only_when_given_back():
+def test_ids_are_reused_only_after_they_are_released():
     ids = Ids()
     assert [ids.take() for _ in range(3)] == [0, 1, 2]
     ids.give_back(1)
     assert [ids.take() for _ in range(2)] == [1, 3]
 
 
-def test_an_import_that_comes_again_before_the_release_is_kept():
+def test_import_received_again_before_its_release_stays_valid():
     link, _a, b, _ = make_pair()
     thing = b.object("thing")
     root = link.connection("a").bootstrap()
@@ -49,7 +49,7 @@ def test_an_import_that_comes_again_before_the_release_is_kept():
     assert [call.cap.server for call in b.inbox] == ["thing"]
 
 
-def test_the_release_carries_the_whole_count():
+def test_release_message_carries_the_whole_reference_count():
     link, _a, b, _ = make_pair()
     lines = []
     link.log = lines.append
@@ -66,7 +66,7 @@ def test_the_release_carries_the_whole_count():
     assert [line for line in lines if "release" in line] == ["a → b: release cap 1, 10 times"]
 
 
-def test_questions_are_reused_and_tables_stay_small():
+def test_question_ids_are_reused_and_tables_stay_small():
     link, _a, b, _ = make_pair()
     root = link.connection("a").bootstrap()
     for _ in range(500):
@@ -92,7 +92,7 @@ def test_a_promise_is_exported_once_and_resolved_once():
     assert len([line for line in lines if "resolve" in line]) == 1
 
 
-def test_a_promise_that_becomes_another_promise_sends_nothing():
+def test_promise_that_resolves_to_another_promise_sends_no_message():
     link, a, _b, _ = make_pair()
     lines = []
     first, second = a.promise(), a.promise()
@@ -108,7 +108,7 @@ def test_a_promise_that_becomes_another_promise_sends_nothing():
     assert len([line for line in lines if "resolve" in line]) == 1
 
 
-def test_watchers_do_not_pile_up_on_a_promise_that_is_sent_again_and_again():
+def test_repeatedly_sent_promise_does_not_accumulate_watchers():
     link, a, b, _ = make_pair()
     promise = a.promise()
     root = link.connection("a").bootstrap()
@@ -141,7 +141,7 @@ LIES = {
 
 
 @pytest.mark.parametrize("lie", LIES)
-def test_a_lie_ends_the_connection_with_an_abort(lie):
+def test_protocol_violation_aborts_the_connection(lie):
     encoder, peer, _vat = speaker()
     LIES[lie](encoder)
     data = b"".join(encoder.take())
@@ -165,7 +165,7 @@ def split(data):
     return out
 
 
-def test_messages_that_are_not_known_are_echoed():
+def test_unknown_messages_are_echoed_as_unimplemented():
     encoder, peer, _ = speaker()
     encoder.ping()
     ping = b"".join(encoder.take())
@@ -178,7 +178,7 @@ def test_messages_that_are_not_known_are_echoed():
     assert echo.endswith(ping[16:])
 
 
-def test_a_call_with_a_result_for_a_third_party_is_echoed_and_its_caller_told():
+def test_call_with_results_for_a_third_party_is_echoed_as_unimplemented():
     encoder, peer, vat = speaker()
     encoder.bootstrap(0)
     encoder.call(1, (0, ()), INTERFACE, 0, content(vat.object("x")), [(1, 0, None)], 0, 2)
@@ -189,7 +189,7 @@ def test_a_call_with_a_result_for_a_third_party_is_echoed_and_its_caller_told():
     assert not vat.inbox
 
 
-def test_a_call_that_the_peer_does_not_know_fails_and_its_capabilities_are_released():
+def test_call_echoed_as_unimplemented_fails_and_releases_its_capabilities():
     link, a, _b, _ = make_pair()
     root = link.connection("a").bootstrap()
     link.settle()
@@ -206,7 +206,7 @@ def test_a_call_that_the_peer_does_not_know_fails_and_its_capabilities_are_relea
     assert not link.connection("a").questions.entries
 
 
-def test_a_resolve_that_the_peer_does_not_know_releases_what_it_named():
+def test_resolve_echoed_as_unimplemented_releases_its_capability():
     link, a, _b, _ = make_pair()
     promise = a.promise()
     root = link.connection("a").bootstrap()
@@ -225,7 +225,7 @@ def test_a_resolve_that_the_peer_does_not_know_releases_what_it_named():
     assert len(link.connection("a").exports.entries) == 1
 
 
-def test_an_abort_of_the_peer_ends_everything():
+def test_abort_from_the_peer_ends_the_connection():
     link, _a, _b, _ = make_pair()
     root = link.connection("a").bootstrap()
     answer = root.send(INTERFACE, 0, content())

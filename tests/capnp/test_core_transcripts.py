@@ -228,7 +228,7 @@ def _no_collector():
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_transcript(path):
+def test_transcript_matches_recorded_output(path):
     story = Story()
     told = []
     for line in path.read_text().splitlines():

@@ -144,7 +144,7 @@ async def test_struct_lists_with_capabilities_and_any_pointers_round_trip():
     assert local(slot.cap) is me
 
 
-async def test_inheritance_and_generics():
+async def test_inherited_and_generic_methods_can_be_called():
     mine, _ = pair(Count())
     counter = mine.bootstrap(Counter)
     assert (await counter.ping(n=1)).n == 2
@@ -234,7 +234,7 @@ async def test_unknown_methods_and_interfaces_are_unimplemented():
         await pair()[0].bootstrap(Echo).ping(n=1)
 
 
-async def test_null_capabilities():
+async def test_null_capability_round_trips():
     mine, _ = pair(Lab())
     held = (await mine.bootstrap(Echo).held()).cap
     assert not held
@@ -411,7 +411,7 @@ async def test_tail_call_returns_the_results_of_another_call():
     assert (await echo.child(name="x").child.ping(n=1)).n == 2
 
 
-async def test_a_tail_call_back_to_the_caller_keeps_the_results_there():
+async def test_tail_call_back_to_the_caller_returns_its_result_or_error():
     class Returns(Lab):
         async def call_back(self, *, back, n, context):
             params = Echo.PingParams.new(n=n)
@@ -445,7 +445,7 @@ async def test_closing_a_vat_in_the_middle_of_calls_fails_them_and_cancels_handl
     await mine.closed()
 
 
-async def test_a_closed_connection_releases_what_either_side_held():
+async def test_closing_a_connection_releases_the_capabilities_of_both_sides():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     held = Lab()
@@ -459,14 +459,14 @@ async def test_a_closed_connection_releases_what_either_side_held():
     assert not tables(theirs)
 
 
-async def test_a_vat_is_a_context():
+async def test_vat_closes_its_connections_when_used_as_a_context_manager():
     async with Vat(Lab()) as server, Vat() as vat:
         mine, _ = vat.connect_memory(server)
         assert (await mine.bootstrap(Echo).ping(n=1)).n == 2
     assert mine.is_closed
 
 
-async def test_results_that_only_served_pipelining_are_not_imported():
+async def test_results_used_only_for_pipelining_are_not_imported():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     await echo.ping(n=0)

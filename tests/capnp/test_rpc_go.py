@@ -61,7 +61,7 @@ async def go_server(program, tmp_path):
     await process.communicate()
 
 
-async def test_our_client_and_their_server(program, tmp_path):
+async def test_python_client_works_with_a_go_server(program, tmp_path):
     async with go_server(program, tmp_path) as (connection, process):
         echo = connection.bootstrap(Echo)
         assert (await echo.ping(n=41)).n == 42
@@ -110,7 +110,7 @@ async def test_our_client_and_their_server(program, tmp_path):
         assert not tables(connection)
 
 
-async def test_their_client_and_our_server(program, tmp_path):
+async def test_go_client_works_with_a_python_server(program, tmp_path):
     async with Vat(Lab(), options=OPTIONS) as vat:
         await vat.listen_unix(str(tmp_path / "s"))
         process = await asyncio.create_subprocess_exec(

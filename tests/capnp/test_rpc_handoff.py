@@ -140,7 +140,7 @@ def test_calls_on_a_promise_arrive_before_direct_calls():
     assert world.path(cap) == ["ca"]
 
 
-def test_givers_calls_arrive_before_the_recipients():
+def test_calls_from_the_giver_arrive_before_calls_from_the_recipient():
     world = World()
     target = world.root("b", "a")
     say(target, "first")
@@ -206,7 +206,7 @@ def test_vat_of_level_1_in_any_role_falls_back_to_the_giver(old):
     assert world.leftovers() == {}
 
 
-def test_capability_that_the_host_has_not_marked_is_not_offered():
+def test_capability_not_marked_as_transferable_is_not_handed_off():
     world = World(private="a")
     cap = world.give("b", "c", world.root("b", "a"))
     assert not [line for line in world.log if "provide" in line]
@@ -249,7 +249,7 @@ def test_only_the_named_recipient_can_accept_and_only_once():
 
 
 @pytest.mark.parametrize("giver", "bc")
-def test_revoking_any_giver_ends_the_capability_and_its_results(giver):
+def test_revoking_any_giver_revokes_the_capability_and_those_derived_from_it(giver):
     world = World("abcd")
     cap = world.give("c", "d", world.give("b", "c", world.root("b", "a")))
     result = say(cap, "").pipeline((0,))
@@ -274,7 +274,7 @@ def test_revocation_reaches_an_open_provision():
 
 
 @pytest.mark.parametrize("stalled", ["ba", "ca", "cb", "ac"])
-def test_call_ends_and_nothing_leaks_if_the_giver_dies_in_the_middle(stalled):
+def test_call_ends_and_nothing_leaks_if_the_giver_dies_during_the_handoff(stalled):
     world = World()
     world.root("b", "c")
     answer = say(world.give("b", "c", world.root("b", "a"), stalled=[stalled]), "hello")
@@ -297,7 +297,7 @@ def test_call_ends_and_nothing_leaks_if_the_giver_dies_in_the_middle(stalled):
         (provisions, "MAX_WAITING_ACCEPTS"),
     ],
 )
-def test_handoffs_beyond_a_limit_fall_back(monkeypatch, module, limit):
+def test_handoffs_beyond_a_limit_fall_back_to_proxying(monkeypatch, module, limit):
     monkeypatch.setattr(module, limit, 2)
     world = World()
     world.give("b", "c", *[world.root("b", "a")] * 3, stalled=["cb"])
@@ -315,7 +315,7 @@ def test_giver_with_too_many_live_capabilities_is_refused(monkeypatch):
     assert vat.delegate(vat.object("two"), b"b") is not None
 
 
-def test_membranes_nest_only_to_a_limit():
+def test_membrane_nesting_depth_is_limited():
     cap = HandoffVat("a").object("a")
     for _ in range(membrane.MAX_NESTING):
         cap = Membrane().wrap_hook(cap)
@@ -334,7 +334,7 @@ def test_unusable_contact_falls_back_to_the_vine(contact):
     assert world.heard("b") == ["hello"]
 
 
-def test_promise_of_a_tail_call_outlives_the_callers_finish():
+def test_promise_from_a_tail_call_stays_valid_after_the_caller_sends_finish():
     world = World("ab")
     home = world["a"].object("home")
     question = world.root("a", "b").send(INTERFACE, 0, content(home))
@@ -384,18 +384,18 @@ def simulate(seeds, steps):
     return handoffs
 
 
-def test_simulation():
+def test_handoff_simulation_passes():
     assert simulate(range(12), 200) > 50
 
 
 @pytest.mark.slow
-def test_simulation_with_more_seeds():
+def test_handoff_simulation_passes_with_more_seeds():
     assert simulate(range(12, 100), 300) > 1000
 
 
 @pytest.mark.nightly
 @pytest.mark.timeout(3600)
-def test_simulation_with_thousands_of_seeds():
+def test_handoff_simulation_passes_with_thousands_of_seeds():
     simulate([*range(100, 5000), *random.SystemRandom().sample(range(1 << 60), 500)], 300)
 
 

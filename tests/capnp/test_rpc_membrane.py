@@ -19,7 +19,7 @@ async def echo_of(server):
 
 
 @pytest.mark.parametrize("done", [None, lambda _crossing, _error: None], ids=["unobserved", "observed"])
-async def test_only_allowed_methods_cross(done):
+async def test_only_allowed_methods_cross_the_membrane(done):
     membrane = Membrane(only({PING, CHILD}), done=done)
     echo = membrane.wrap(await echo_of(Count()))
     assert (await echo.ping(n=1)).n == 2
@@ -153,7 +153,7 @@ async def test_capabilities_passed_inward_are_revoked_too():
         await as_echo(inside.cap).ping(n=1)
 
 
-async def test_expiry():
+async def test_expired_membrane_rejects_calls():
     membrane = Membrane()
     echo = membrane.wrap(await echo_of(Lab()))
     membrane.expire(0.01)
@@ -173,7 +173,7 @@ async def test_membranes_nest():
         await echo.ping(n=1)
 
 
-async def test_a_cancelled_call_is_cancelled_inside():
+async def test_cancellation_propagates_through_the_membrane():
     lab = Lab()
     echo = Membrane().wrap(await echo_of(lab))
     call = echo.wait()

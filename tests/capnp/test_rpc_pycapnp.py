@@ -55,7 +55,7 @@ async def their_server():
 # --- our client, pycapnp's server
 
 
-async def test_everything_a_client_does(their_server):
+async def test_client_features_work_against_a_pycapnp_server(their_server):
     connection = their_server.connection
     echo = connection.bootstrap(Echo)
     assert (await echo.ping(n=41)).n == 42
@@ -81,7 +81,7 @@ async def test_everything_a_client_does(their_server):
     await until(lambda: not tables(connection), "empty tables")
 
 
-async def test_order_across_resolution_and_embargo(their_server):
+async def test_call_order_holds_across_resolution_and_embargo(their_server):
     echo = their_server.connection.bootstrap(Echo)
     for waits in (0, 1, 5, 20):
         me = Lab()
@@ -99,7 +99,7 @@ async def test_order_across_resolution_and_embargo(their_server):
         await until(lambda promised=promised, me=me: local(promised) is me, "the promise came home")
 
 
-async def test_errors(their_server):
+async def test_errors_from_a_pycapnp_server_reach_the_client(their_server):
     echo = their_server.connection.bootstrap(Echo)
     with pytest.raises(FailedError, match="boom"):
         await echo.fail(why="boom", kind=0)
@@ -109,7 +109,7 @@ async def test_errors(their_server):
         await as_echo(echo.held().cap).ping(n=1)
 
 
-async def test_cancellation(their_server):
+async def test_call_to_a_pycapnp_server_can_be_cancelled(their_server):
     echo = their_server.connection.bootstrap(Echo)
     for _ in range(20):
         calls = [echo.wait() for _ in range(5)]
@@ -124,7 +124,7 @@ async def test_cancellation(their_server):
         raise AssertionError("not every handler was cancelled")
 
 
-async def test_streaming(their_server):
+async def test_streaming_works_against_a_pycapnp_server(their_server):
     echo = their_server.connection.bootstrap(Echo)
     for _ in range(100):
         await echo.write(data=b"x" * 10_000)
@@ -133,19 +133,19 @@ async def test_streaming(their_server):
     assert (done.bytes, done.calls) == (1_000_000, 100)
 
 
-async def test_thirty_megabytes(their_server):
+async def test_thirty_megabytes_are_transferred_with_a_pycapnp_server(their_server):
     echo = their_server.connection.bootstrap(Echo)
     data = b"0123456789" * 3_000_000
     assert bytes((await echo.blob(data=data)).data) == data
 
 
-async def test_many_in_flight(their_server):
+async def test_many_concurrent_calls_to_a_pycapnp_server_complete(their_server):
     echo = their_server.connection.bootstrap(Echo)
     calls = [echo.ping(n=n) for n in range(3000)]
     assert [(await call).n for call in calls] == list(range(1, 3001))
 
 
-async def test_a_killed_server_fails_what_is_under_way(their_server):
+async def test_killing_the_server_fails_calls_in_flight(their_server):
     echo = their_server.connection.bootstrap(Echo)
     call = echo.wait()
     child = (await echo.child(name="x")).child
@@ -165,7 +165,7 @@ async def test_a_keep_alive_ping_is_echoed(their_server):
     assert not connection.is_closed
 
 
-async def test_a_proxy_in_the_middle(their_server):
+async def test_vat_proxies_calls_to_a_pycapnp_server(their_server):
     """pycapnp behind our vat behind our client: our vat forwards what it does not know."""
     middle = Vat(their_server.connection.bootstrap())
     mine, _ = Vat().connect_memory(middle)
@@ -209,7 +209,7 @@ def with_their_client(test):
     asyncio.run(capnp.run(run()))
 
 
-def test_everything_their_client_does():
+def test_pycapnp_client_features_work_against_our_server():
     async def test(echo, lab, connection):
         assert (await echo.ping(41)).n == 42
         assert (await echo.child("a").child.child("b").child.child("c").child.ping(1)).n == 2
@@ -231,7 +231,7 @@ def test_everything_their_client_does():
     with_their_client(test)
 
 
-def test_order_across_resolution_for_their_client():
+def test_call_order_holds_across_resolution_for_a_pycapnp_client():
     async def test(echo, lab, connection):
         for waits in (0, 1, 5, 20):
             me = lab_pycapnp.Lab()
@@ -253,7 +253,7 @@ def test_order_across_resolution_for_their_client():
     with_their_client(test)
 
 
-def test_errors_for_their_client():
+def test_errors_reach_a_pycapnp_client():
     async def test(echo, lab, connection):
         for kind, name in enumerate(("FAILED", "OVERLOADED", "DISCONNECTED", "UNIMPLEMENTED")):
             with pytest.raises(capnp.KjException) as caught:
@@ -267,7 +267,7 @@ def test_errors_for_their_client():
     with_their_client(test)
 
 
-def test_cancellation_by_their_client():
+def test_pycapnp_client_can_cancel_a_call():
     async def test(echo, lab, connection):
         for _ in range(20):
             calls = [echo.wait() for _ in range(5)]
@@ -283,7 +283,7 @@ def test_cancellation_by_their_client():
     with_their_client(test)
 
 
-def test_thirty_megabytes_from_their_client():
+def test_thirty_megabytes_are_transferred_with_a_pycapnp_client():
     async def test(echo, lab, connection):
         data = b"0123456789" * 3_000_000
         assert (await echo.blob(data)).data == data
@@ -291,7 +291,7 @@ def test_thirty_megabytes_from_their_client():
     with_their_client(test)
 
 
-def test_many_in_flight_from_their_client():
+def test_many_concurrent_calls_from_a_pycapnp_client_complete():
     async def test(echo, lab, connection):
         calls = [echo.ping(n) for n in range(3000)]
         assert [(await call).n for call in calls] == list(range(1, 3001))
@@ -299,7 +299,7 @@ def test_many_in_flight_from_their_client():
     with_their_client(test)
 
 
-def test_release_by_their_client():
+def test_pycapnp_client_releases_capabilities():
     async def test(echo, lab, connection):
         exports = connection.link.peer.connection.exports.entries
         child = (await echo.child("x")).child

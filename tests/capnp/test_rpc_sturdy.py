@@ -104,7 +104,7 @@ async def test_expired_token_gets_the_same_error_as_an_invalid_one():
     assert len(words) == 1
 
 
-async def test_saving_is_bounded():
+async def test_number_of_saved_capabilities_is_bounded():
     refs = SturdyRefs(Sealer(KEY), limit=2)
     labs = [Lab() for _ in range(3)]
     refs.save_live(labs[0])

@@ -167,7 +167,7 @@ async def test_nothing_is_written_while_waiting_for_the_peer_to_close(tmp_path):
 
 
 @pytest.mark.interpreted  # replaces a method
-async def test_many_calls_are_one_write(tmp_path):
+async def test_many_calls_are_batched_into_one_write(tmp_path):
     async with connected("unix", Lab(), tmp_path) as (mine, theirs):
         echo = mine.bootstrap(Echo)
         writes = []
@@ -192,7 +192,7 @@ async def test_sequential_calls_take_one_loop_iteration_per_end(tmp_path, monkey
 
 
 @pytest.mark.interpreted  # replaces a method
-async def test_a_call_can_be_written_before_the_turn_ends(tmp_path):
+async def test_call_can_be_written_before_the_loop_iteration_ends(tmp_path):
     async with connected("unix", Lab(), tmp_path) as (mine, _):
         echo = mine.bootstrap(Echo)
         await echo.ping(n=0)
@@ -241,7 +241,7 @@ async def holding_relay(port):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems do not gather")
-async def test_tiny_answers_are_coalesced_and_none_is_held_back():
+async def test_tiny_answers_are_coalesced_without_being_delayed():
     async with Vat(Lab()) as server, Vat() as vat:
         listener = await server.listen_tcp()
         async with holding_relay(listener.port) as (port, waiting, pass_on):
@@ -303,7 +303,7 @@ async def test_both_ends_can_offer_a_bootstrap_capability(tmp_path):
         assert (await theirs.bootstrap(Echo).ping(n=2)).n == 3
 
 
-async def test_an_offer_may_depend_on_the_connection(tmp_path):
+async def test_offered_capability_can_depend_on_the_connection(tmp_path):
     seen = []
 
     def offer(connection):
@@ -401,7 +401,7 @@ async def test_a_quiet_peer_that_answers_pings_is_kept(tmp_path):
         assert (await mine.bootstrap(Echo).ping(n=1)).n == 2
 
 
-async def test_a_peer_that_does_not_complete_its_message_is_cut_off(tmp_path):
+async def test_peer_that_does_not_complete_its_message_is_disconnected(tmp_path):
     async with serving(Lab(), tmp_path) as server, Raw(str(tmp_path / "s")) as raw:
         raw.writer.write((0).to_bytes(4, "little") + (8 << 17).to_bytes(4, "little"))
         with contextlib.suppress(OSError):
@@ -542,7 +542,7 @@ async def test_transport_of_another_event_loop_is_accepted(tmp_path):
 # --- pipes
 
 
-async def test_pipe_works_when_its_owner_moves_the_bytes():
+async def test_pipe_works_when_its_owner_transfers_the_bytes_manually():
     vat, guest = Vat(Lab()), Vat()
     there_out, here_out, changes = bytearray(), bytearray(), []
 
@@ -640,7 +640,7 @@ async def test_full_pipe_still_delivers_its_last_bytes():
     assert (await second).n == 3
 
 
-async def test_a_guest_that_ends_cancels_its_calls():
+async def test_guest_exit_cancels_its_calls():
     lab = Lab()
     vat = Vat(lab)
     _, pipe = vat.pipe(lambda _: True, lambda: None)

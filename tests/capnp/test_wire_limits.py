@@ -78,7 +78,7 @@ def test_conversion_of_aliased_pointers_hits_the_traversal_limit():
     assert before - message.budget < 600_000  # its fields may still be read
 
 
-def test_copying_or_canonicalizing_a_bomb_hits_the_limit():
+def test_copying_or_canonicalizing_a_pointer_bomb_hits_the_limit():
     for use in (canonical, lambda s: copy_struct(MessageBuilder(), MessageBuilder().segment, 8, s)):
         with pytest.raises(MessageLimitError):
             use(read_message(bomb()).root(StructReader))

@@ -160,21 +160,21 @@ def test_unknown_enum_values_are_preserved():
 
 
 class TestUpgrades:
-    def test_primitives_read_as_structs(self):
+    def test_primitive_list_can_be_read_as_a_struct_list(self):
         new = e.ListsNew.read(bytes(frame(e.ListsOld.new(ints=[1, 2, 3]))))
         assert [(s.value, s.more) for s in new.ints] == [(1, ""), (2, ""), (3, "")]
 
-    def test_texts_read_as_structs(self):
+    def test_text_list_can_be_read_as_a_struct_list(self):
         new = e.ListsNew.read(bytes(frame(e.ListsOld.new(texts=["a", "b"]))))
         assert [(s.text, s.number) for s in new.texts] == [("a", 5), ("b", 5)]
 
-    def test_structs_read_as_primitives(self):
+    def test_struct_list_can_be_read_as_a_primitive_list(self):
         old = e.ListsOld.read(bytes(frame(e.ListsNew.new(ints=[{"value": 4, "more": "x"}, {"value": 5}]))))
         assert list(old.ints) == [4, 5]
         assert old.ints[1] == 5
         assert old.ints.view().tolist() == [4, 5]
 
-    def test_structs_read_as_texts(self):
+    def test_struct_list_can_be_read_as_a_text_list(self):
         old = e.ListsOld.read(bytes(frame(e.ListsNew.new(texts=[{"text": "a", "number": 1}, {}]))))
         assert list(old.texts) == ["a", ""]
 

@@ -268,7 +268,7 @@ def test_no_escape_codes_on_a_terminal_without_color():
     assert b"\x1b" not in shown
 
 
-def test_the_exit_codes_are_the_documented_ones():
+def test_exit_codes_match_the_documentation():
     assert set(MEANINGS) == set(ExitCode)
     assert markdown_table() in (DOCS / "exit-codes.md").read_text()
 

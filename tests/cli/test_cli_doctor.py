@@ -19,7 +19,7 @@ def here(tmp_path, monkeypatch):
     return tmp_path
 
 
-def test_a_machine_that_runs_programs_is_well(ww, here):
+def test_working_machine_is_reported_as_healthy(ww, here):
     env = {"WW_RUNTIME": str(here / "run"), "WW_DATA": str(here / "data")}
     done = ww("doctor", "--json", env=env)
     told = json.loads(done.stdout)
@@ -29,7 +29,7 @@ def test_a_machine_that_runs_programs_is_well(ww, here):
     assert {"engine", "cache", "network"} <= {c["what"] for c in told["checks"] if c["state"] == "ok"}
 
 
-def test_keys_that_others_can_read(ww, here):
+def test_key_readable_by_other_users_is_reported(ww, here):
     env = {"WW_RUNTIME": str(here / "run"), "WW_DATA": str(here / "data")}
     assert ww("cluster", "key", "create", env=env).returncode == 0
     assert examine("keys").state == "ok"
@@ -41,14 +41,14 @@ def test_keys_that_others_can_read(ww, here):
     assert "chmod" in line
 
 
-def test_a_directory_of_keys_that_others_can_enter(here):
+def test_key_directory_accessible_to_other_users_is_reported(here):
     (here / "data").chmod(0o755)
     found = examine("keys")
     assert found.state == "wrong"
     assert f"chmod 700 {here / 'data'}" in found.found
 
 
-def test_a_runtime_directory_that_others_can_enter(here):
+def test_runtime_directory_accessible_to_other_users_is_reported(here):
     (here / "run").chmod(0o777)
     assert examine("network").state == "wrong"
 
@@ -57,31 +57,31 @@ def test_a_runtime_directory_that_others_can_enter(here):
     ("what", "name", "value"),
     [("cache", "MIN_FREE_BYTES", 1 << 70), ("memory maps", "MIN_PROCESSES", 1 << 40)],
 )
-def test_too_little_of_something(what, name, value, monkeypatch):
+def test_insufficient_resource_is_reported_with_a_remedy(what, name, value, monkeypatch):
     monkeypatch.setattr(checks, name, value)
     found = examine(what)
     assert found.state == "wrong"
     assert found.todo
 
 
-def test_too_few_addresses_cost_speed_alone(monkeypatch):
+def test_limited_address_space_is_reported_as_optional_with_a_remedy(monkeypatch):
     assert "need no bounds checks" in examine("checks of memory").found
     monkeypatch.setattr("wetware.wasm.memories.has_addresses", lambda: False)
     found = examine("checks of memory")
     assert (found.state, found.todo.split()[0]) == ("missing", "ulimit")
 
 
-def test_few_open_files(monkeypatch):
+def test_low_open_file_limit_suggests_ulimit(monkeypatch):
     monkeypatch.setattr("wetware.cli.loop_errors.raise_open_files", lambda: 256)
     assert examine("open files").todo.startswith("ulimit")
 
 
-def test_a_clock_that_is_behind(monkeypatch):
+def test_clock_set_in_the_past_is_reported(monkeypatch):
     monkeypatch.setattr(checks.time, "time", lambda: 1.0)
     assert examine("clock").state == "wrong"
 
 
-def test_compilers_are_no_must(monkeypatch):
+def test_missing_compilers_do_not_fail_the_check(monkeypatch):
     monkeypatch.setattr("wetware.cli.toolchains.find_go", lambda: None)
     monkeypatch.setattr("wetware.cli.toolchains.find_zig", list)
     found = [examine("Go"), examine("C and Zig")]
@@ -90,7 +90,7 @@ def test_compilers_are_no_must(monkeypatch):
     assert Health(found).exit_code == 0
 
 
-def test_an_error_is_a_finding_of_one_line(monkeypatch):
+def test_exception_in_a_check_becomes_a_one_line_finding(monkeypatch):
     def broken():
         raise LocalError("it is\nbroken")
 

@@ -218,7 +218,7 @@ def test_top_text_has_a_summary_with_unreachable_nodes(capsys):
     assert look.to_json()["processes"][0]["share"] == 0.5
 
 
-def test_below_returns_a_process_and_its_descendants():
+def test_subtree_selection_returns_a_process_and_its_descendants():
     infos = [info(2), info(3, 2), info(4, 3), info(5)]
     assert [i.pid for i in below(infos, 2)] == [2, 3, 4]
     assert below(infos, 77) == []

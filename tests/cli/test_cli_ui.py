@@ -149,7 +149,7 @@ async def test_pictures_and_files_need_a_signature_and_are_sandboxed(page, clien
     assert (await get(page, view["files"][0]["url"])).status == 404
 
 
-async def test_approvals_page_answers_with_a_reason_and_does_nothing_else(
+async def test_approvals_only_page_accepts_answers_and_rejects_other_actions(
     client, node, tmp_path, monkeypatch
 ):
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path / "programs"))
@@ -181,7 +181,7 @@ async def test_approvals_page_answers_with_a_reason_and_does_nothing_else(
     process.kill()
 
 
-async def test_questions_and_leashes_without_a_cluster(tmp_path, monkeypatch):
+async def test_approval_requests_and_leashes_work_without_a_cluster(tmp_path, monkeypatch):
     """`test_leashed_agent.py` tests the same in a browser."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
     held = leash(len, shown=True, ask=True)

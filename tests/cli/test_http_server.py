@@ -41,7 +41,7 @@ async def port():
         yield server.port
 
 
-async def test_requests_of_one_connection(port):
+async def test_one_connection_serves_several_requests(port):
     kept = "GET /a%20b?c=1 HTTP/1.1\r\nHost: here\r\n\r\n"
     body = "POST /p HTTP/1.1\r\nHost: here\r\nContent-Length: 3\r\nConnection: close\r\n\r\nxyz"
     answer = await ask(port, kept + body)
@@ -49,7 +49,7 @@ async def test_requests_of_one_connection(port):
     assert answer.endswith("('POST', '/p', '', b'xyz')")
 
 
-async def test_a_head_alone(port):
+async def test_head_response_has_no_body(port):
     assert (await ask(port, get("/", method="HEAD"))).endswith("\r\n\r\n")
 
 
@@ -63,7 +63,7 @@ async def test_a_head_alone(port):
     ],
     ids=["no HTTP", "a long head", "a long body", "a fault of ours"],
 )
-async def test_what_is_refused(port, text, status, caplog):
+async def test_bad_request_or_failing_handler_gets_an_error_status(port, text, status, caplog):
     answer = await ask(port, text)
     assert answer.startswith(f"HTTP/1.1 {status}")
     assert "secret" not in answer
@@ -71,18 +71,18 @@ async def test_what_is_refused(port, text, status, caplog):
     assert "200" in await ask(port, get("/"))
 
 
-async def test_silent_clients_are_let_go(port, monkeypatch):
+async def test_silent_client_is_disconnected(port, monkeypatch):
     monkeypatch.setattr(http_server, "TIMEOUT_SECONDS", 0.01)
     assert await ask(port, "GET / HT") == ""
 
 
-async def test_a_used_address(port):
+async def test_address_in_use_is_reported(port):
     with pytest.raises(LocalError, match="cannot listen"):
         async with HttpServer(Address("127.0.0.1", port), echo):
             pass
 
 
-async def test_metrics_and_health(tmp_path):
+async def test_metrics_and_health_endpoints_report_the_node_state(tmp_path):
     draining = False
     async with (
         Node() as node,

@@ -32,14 +32,14 @@ saved = pytest.mark.parametrize("save", SAVED.values(), ids=SAVED)
 
 
 @saved
-def test_env_file_is_read_in_any_saved_form(save, tmp_path):
+def test_env_file_is_read_in_any_text_encoding(save, tmp_path):
     path = tmp_path / "vars"
     path.write_bytes(save("# of today\nNAME=Ada Lovelace\nCITY=København\n"))
     assert environment_file(str(path)) == {"NAME": "Ada Lovelace", "CITY": "København"}
 
 
 @saved
-def test_text_is_decoded_from_any_saved_form(save):
+def test_text_is_decoded_from_any_supported_encoding(save):
     text = "first\nsecond\n"
     assert decoded(save(text), "it") == text
 
@@ -84,7 +84,7 @@ def test_stream_without_a_bom_is_unchanged():
 
 
 @saved
-def test_policy_is_read_in_any_saved_form(save, tmp_path):
+def test_policy_is_read_in_any_text_encoding(save, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_bytes(save('[login]\npolicy = "allow"\ngrant = ["view"]\nlimits = { memory = "64MiB" }\n'))
     grant = PolicyFile(path).load().decide(NodeKey(bytes(32)).peer)
@@ -107,7 +107,7 @@ def test_word_processor_characters_in_a_policy_are_named_in_the_error(text, caus
 
 
 @saved
-def test_key_files_are_read_in_any_saved_form(save, tmp_path):
+def test_key_files_are_read_in_any_text_encoding(save, tmp_path):
     key, path = ClusterKey(bytes(range(32))), tmp_path / "cluster.key"
     path.write_bytes(save(f"# our key, schlüsselfertig\n{key.show()}\n"))
     path.chmod(0o600)
@@ -118,7 +118,7 @@ def test_key_files_are_read_in_any_saved_form(save, tmp_path):
 
 
 @saved
-def test_certificates_are_read_in_any_saved_form(save):
+def test_certificates_are_read_in_any_text_encoding(save):
     """OpenSSL reads PEM files as ASCII only, but text between the blocks may have any encoding."""
     text = "# für uns\n-----BEGIN CERTIFICATE-----\nTUlJQg==\n-----END CERTIFICATE-----\n"
     assert pem(save(text), "it") == text.encode()
@@ -133,7 +133,7 @@ def test_non_pem_or_encrypted_certificate_is_rejected():
 
 
 @saved
-async def test_wat_has_the_same_cid_in_any_saved_form(save, tmp_path):
+async def test_wat_has_the_same_cid_in_any_text_encoding(save, tmp_path):
     text = '(module ;; 你好\n (memory (export "memory") 1) (func (export "_start")))\n'
     (tmp_path / "clean.wat").write_text(text, encoding="utf-8")
     (tmp_path / "saved.wat").write_bytes(save(text))
@@ -147,7 +147,7 @@ async def test_non_utf8_wat_error_names_the_line():
 
 
 @saved
-def test_dependencies_are_read_in_any_saved_form(save, tmp_path):
+def test_dependencies_are_read_in_any_text_encoding(save, tmp_path):
     """Inline script metadata, a requirements file and a project each declare `shapes`."""
     script = tmp_path / "app.py"
     script.write_bytes(save('# /// script\n# dependencies = ["shapes"]\n# ///\nimport shapes\n'))
@@ -171,7 +171,7 @@ def test_utf16_python_source_is_converted_to_utf8(tmp_path):
 
 
 @pytest.mark.parametrize("mark", [b"", codecs.BOM_UTF8])
-def test_key_is_imported_from_any_saved_form(ww, tmp_path, mark):
+def test_key_is_imported_from_any_text_encoding(ww, tmp_path, mark):
     shown = ClusterKey(bytes(range(32))).show()
     path = tmp_path / "cluster.key"
     done = ww(

@@ -50,7 +50,7 @@ def test_no_matching_node_raises():
             matching(NODES, [text])
 
 
-def test_here_finds_a_node_by_unique_peer_id_suffix():
+def test_node_is_selected_by_a_unique_peer_id_suffix():
     assert here(NODES, "12D3KooWa").host == "anna"
     assert here(NODES, "Wa").host == "anna"
     for wrong in ("", "zz", "12D3KooW"):
@@ -60,7 +60,7 @@ def test_here_finds_a_node_by_unique_peer_id_suffix():
         here([Candidate("xx1"), Candidate("yy1")], "1")
 
 
-def test_least_loaded_counts_pending_placements():
+def test_least_loaded_choice_counts_pending_placements():
     assert least_loaded(NODES).host == "carl"
     assert least_loaded(NODES, {"12D3KooWc": 1}).host == "bert"
 

@@ -13,7 +13,7 @@ EXIT_7 = b"""(module (import "wasi_snapshot_preview1" "proc_exit" (func $exit (p
     (memory (export "memory") 1) (func (export "_start") (call $exit (i32.const 7))))"""
 
 
-async def test_every_kind_of_node_offers_work_and_data(tmp_path):
+async def test_every_kind_of_node_offers_the_work_and_data_apis(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = "all"', bob='grant = "tenant"') as cluster:
         ada, bob = await cluster.login("ada"), await cluster.login("bob")
         for name, node in {"local": cluster.nodes[0], "client": ada.client, "remote": bob.node}.items():
@@ -27,7 +27,7 @@ async def test_every_kind_of_node_offers_work_and_data(tmp_path):
             assert (await node.pool().run(EXIT_7)).exit_code == 7
 
 
-async def test_missing_grant_is_named_by_client_and_remote_node(tmp_path):
+async def test_client_and_remote_node_errors_name_the_missing_grant(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = ["view"]') as cluster:
         ada = await cluster.login("ada")
         for node in (ada.client, ada.node):

@@ -40,7 +40,7 @@ async def test_killed_child_is_restarted_alone(node):
     assert node.ps() == []
 
 
-async def test_rest_for_one_restarts_later_children(node):
+async def test_rest_for_one_strategy_restarts_later_children(node):
     children = [sleeper(node, name) for name in "abc"]
     async with Supervisor(children, strategy="rest-for-one") as supervisor:
         await supervisor.ready()
@@ -91,7 +91,7 @@ async def test_cancellation_stops_all_children(node):
     assert node.ps() == []
 
 
-async def test_exceeding_the_restart_limit_raises_gave_up(node):
+async def test_supervisor_gives_up_when_the_restart_limit_is_exceeded(node):
     children = [sleeper(node, "steady"), Child("a", lambda: node.spawn(EXIT_7))]
     async with Supervisor(children, intensity=5, period=CAP, backoff=Backoff(0, 0)) as supervisor:
         with pytest.raises(
@@ -152,7 +152,7 @@ async def test_duplicate_names_and_misuse_raise_local_error(node):
 
 
 # --- on other nodes ---
-async def test_one_for_all_restarts_remote_children():
+async def test_one_for_all_strategy_restarts_remote_children():
     async with asyncio.timeout(CAP), Cluster(2) as cluster:
         there = [(await cluster.client(number)).node for number in range(2)]
         children = [

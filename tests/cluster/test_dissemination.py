@@ -26,7 +26,7 @@ def told(messages):
     )
 
 
-def test_change_is_repeated_for_the_urgent_rounds():
+def test_change_is_gossiped_repeatedly_during_the_urgent_rounds():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(1, 5)), Tombstones(9)
     assert not rumours.is_due(1.0)
     rumours.changed(beat(1, 5))
@@ -73,7 +73,7 @@ def test_heartbeat_is_not_forwarded_twice():
     assert not rumours.has_passed_on(beat(1, 1))
 
 
-def test_obituary_is_repeated_until_refuted():
+def test_death_notice_is_repeated_until_refuted():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(2)), Tombstones(9)
     tombstones.bury(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
     rumours.died(A)

@@ -84,7 +84,7 @@ def test_multicast_joins_interfaces_as_they_appear(monkeypatch):
     assert joined == [1, 2, 2]
 
 
-async def test_star_is_every_address_and_an_ipv6_address_is_advertised_with_its_port(bound):
+async def test_star_binds_all_addresses_and_ipv6_is_advertised_with_the_bound_port(bound):
     endpoint = await bound(parse_address("*:0"), parse_address("fd00:10:244::5", default_port=0))
     assert endpoint.address.is_wildcard
     assert endpoint.every_kind == (await bound(None)).every_kind

@@ -82,7 +82,7 @@ def test_stale_heartbeat_does_not_revive_a_dead_node():
     assert events(made.receive(peer(2), News(((beat(1, 1, epoch=2), 5.0),)), 6.2), Joined)
 
 
-def test_obituary_of_a_live_node_is_refuted():
+def test_death_notice_about_a_live_node_is_refuted():
     made = core(1, 2)
     before = made.table.get(ME).beat.seq
     out = made.receive(peer(1), News(obituaries=(Obituary(ME, 1, before, peer(1)),)), 0.5)
@@ -95,7 +95,7 @@ def test_obituary_of_a_live_node_is_refuted():
     assert [m.beats[0][0].version for _, m in sent(out, News)] == [(1, 5)]
 
 
-def test_obituary_counts_only_from_an_observer_or_the_node_itself():
+def test_death_notice_is_accepted_only_from_an_observer_or_the_node_itself():
     made = core(*range(1, 40))
     for by, counts in [(peer(39), False), (peer(99), False), (peer(3), True)]:
         out = made.receive(peer(3), News(obituaries=(Obituary(peer(2), 1, 5, by),), spread=True), 0.5)
@@ -105,7 +105,7 @@ def test_obituary_counts_only_from_an_observer_or_the_node_itself():
     assert [event.why for event in events(out, Left)] == ["left"]
 
 
-def test_obituary_with_a_newer_version_is_forwarded_once():
+def test_death_notice_with_a_newer_version_is_forwarded_once():
     """Observers may miss different last heartbeats, so later obituaries must spread too."""
     made = core(1, 2, 3)
     made.receive(peer(2), News(obituaries=(Obituary(peer(1), 1, 5, peer(2)),), spread=True), 0.5)
@@ -117,7 +117,7 @@ def test_obituary_with_a_newer_version_is_forwarded_once():
     assert again == []
 
 
-def test_node_with_a_newer_heartbeat_than_the_obituary_probes_directly():
+def test_node_with_a_heartbeat_newer_than_the_death_notice_probes_directly():
     """A non-observer has a heartbeat that is newer than the observers', but already old."""
     made = core(*range(1, 40))
     for tick in range(30):
@@ -150,7 +150,7 @@ def test_observer_forwards_an_old_rumor_once():
     assert old not in [b for beats in passed_on for b, _ in beats]
 
 
-def test_duplicate_key_emits_superseded():
+def test_duplicate_key_emits_a_superseded_event():
     made = core(1)
     told = []
     for epoch in (5, 10, 20):
@@ -247,7 +247,7 @@ def test_nonsensical_messages_do_not_change_membership(message):
     assert made.epoch == 1
 
 
-def test_is_news_filters_already_known_heartbeats():
+def test_already_known_heartbeats_are_not_treated_as_news():
     made = core(1)
     assert made.is_news(beat(1, 6))
     assert made.is_news(beat(2, 1))
@@ -258,7 +258,7 @@ def test_is_news_filters_already_known_heartbeats():
     assert made.is_news(beat(50, 1, epoch=2))
 
 
-def test_settings_that_would_flap_are_rejected():
+def test_settings_that_would_make_membership_flap_are_rejected():
     for wrong in ({"interval": 4.0}, {"interval": 0}, {"ttl": 2.0}, {"suspect_after": 1.5}, {"tick": 0.3}):
         with pytest.raises(LocalError):
             Settings(**wrong)

@@ -46,7 +46,7 @@ async def test_next_address_is_tried_when_one_is_slow_or_fails():
     assert late == []
 
 
-async def test_simultaneous_success_discards_the_loser():
+async def test_simultaneous_connections_keep_only_the_winner():
     ways = [Way(name) for name in "ab"]
     late = []
     task = asyncio.ensure_future(race(ways, discard=late.append, failed=lambda error: None))

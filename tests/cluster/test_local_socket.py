@@ -73,7 +73,7 @@ def _without_asking(address):
     return found
 
 
-async def test_taken_socket_name_disables_only_the_shortcut():
+async def test_socket_name_in_use_disables_only_the_unix_socket():
     """The TCP port still works."""
     with socket.socket() as port, socket.socket(socket.AF_UNIX) as squatter:
         port.bind(("127.0.0.1", 0))

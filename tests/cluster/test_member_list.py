@@ -65,7 +65,7 @@ def test_lagging_member_extends_the_detector_timeout():
     assert made.detector.patience == 1
 
 
-def test_obituaries_are_returned_only_for_matching_epochs():
+def test_death_notices_are_returned_only_for_matching_epochs():
     made = member_list(1, 2)
     made.bury(peer(1), (1, 5), 0.0, Obituary(peer(1), 1, 5, ME))
     made.bury(peer(2), (1, 5), 0.0, None)  # without an obituary

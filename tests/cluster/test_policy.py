@@ -34,7 +34,7 @@ def test_account_is_matched_by_name_or_peer_id():
     assert [Policy.allow_all().is_called(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
-def test_only_policy_admits_listed_accounts():
+def test_policy_mode_only_admits_just_the_listed_accounts():
     policy = Policy.parse(f"""
         [login]
         policy = "only"
@@ -50,7 +50,7 @@ def test_only_policy_admits_listed_accounts():
         policy.decide(C)
 
 
-def test_allow_policy_admits_all_but_denied_accounts():
+def test_policy_mode_allow_admits_all_except_denied_accounts():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"

@@ -35,13 +35,13 @@ def ident(number):
     return Index("id", str(peer(number)))
 
 
-def test_all_orders_by_peer_id(snapshot):
+def test_query_for_all_nodes_orders_them_by_peer_id(snapshot):
     assert run(snapshot, All()) == [1, 2, 3, 4, 5]
     assert first(snapshot, All()).beat.peer == peer(1)
     assert first(Table().snapshot(), All()) is None
 
 
-def test_host_exact_and_prefix_are_not_swapped(snapshot):
+def test_exact_and_prefix_host_matches_are_distinguished(snapshot):
     assert run(snapshot, Match(host("alpha"))) == [1, 3]
     assert run(snapshot, Match(host("alpha", prefix=True))) == [1, 3, 4]
     assert run(snapshot, Match(host(""))) == [5]
@@ -49,7 +49,7 @@ def test_host_exact_and_prefix_are_not_swapped(snapshot):
     assert run(snapshot, Match(host("gamma", prefix=True))) == []
 
 
-def test_meta_compares_the_nodes_entry_with_the_query(snapshot):
+def test_meta_query_matches_against_the_node_metadata(snapshot):
     assert run(snapshot, Match(meta("zone=a"))) == [1, 3]
     assert run(snapshot, Match(meta("zone=a", prefix=True))) == [1, 3, 5]
     assert run(snapshot, Match(meta("zone=abc"))) == []  # the entry is a prefix of the query: no match
@@ -88,7 +88,7 @@ def test_server_index_supports_match_and_range(snapshot):
             Index("server", wrong)
 
 
-def test_from_and_to_select_inclusive_ranges(snapshot):
+def test_range_bounds_are_inclusive(snapshot):
     assert run(snapshot, From(host("alpha"))) == [1, 3, 4, 2]
     assert run(snapshot, From(host("alpha")), To(host("alphabet"))) == [1, 3, 4]
     assert run(snapshot, From(host("alpha")), To(host("alpha"))) == [1, 3]

@@ -77,7 +77,7 @@ def lost_arguments(before, after):
     return lost
 
 
-def test_lost_arguments_detects_incompatible_signatures():
+def test_signature_check_detects_removed_arguments():
     assert lost_arguments("a, b=, *, c, d=", "a, b=, new=, *, d=, c, e=") == []
     assert lost_arguments("a, *, c=", "a, c=") == []
     assert lost_arguments("a, *, c=", "a>x, *, c>y=") == []

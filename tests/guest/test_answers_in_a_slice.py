@@ -71,7 +71,7 @@ async def begun(node, tmp_path, asked, *, forever=False, **options):
     )
 
 
-async def test_a_call_is_answered_within_the_slice_of_its_caller(node, tmp_path):
+async def test_call_is_answered_within_the_time_slice_of_its_caller(node, tmp_path):
     asked = Asked()
     process = await begun(node, tmp_path, asked)
     async with asyncio.timeout(CAP):
@@ -79,7 +79,7 @@ async def test_a_call_is_answered_within_the_slice_of_its_caller(node, tmp_path)
     assert asked.within == 5
 
 
-async def test_nested_first_slice_restores_scheduler_state(node, tmp_path):
+async def test_nested_first_time_slice_restores_scheduler_state(node, tmp_path):
     """The thread's current fiber and the preemption ticks are restored afterwards."""
     brief = await node.load(BRIEF)
     for _ in range(3):  # until its first slices are known to be short

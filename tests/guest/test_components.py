@@ -51,7 +51,7 @@ async def ran(node, program, *args, **options):
 
 
 @pytest.mark.parametrize(("body", "code"), [("(i32.const 0)", 0), ("(i32.const 1)", 1)])
-async def test_the_result_of_run_is_the_exit_code(node, body, code):
+async def test_result_of_the_run_export_becomes_the_exit_code(node, body, code):
     process = await node.spawn(returning(body))
     assert await process.monitor() == Exited(code)
 

@@ -211,7 +211,7 @@ async def test_python_program_writes_binary_files(node, tmp_path):
     assert int(await process.stdout.read()) == written.stat().st_mtime_ns
 
 
-def test_each_form_has_a_host_function():
+def test_each_rewritten_call_form_has_a_host_function():
     from wetware.wasm.wasi2.interfaces import INTERFACES
 
     for (interface, name), form in quick_calls.FORMS.items():

@@ -190,7 +190,7 @@ async def test_bytecode_cache_supports_put_has_and_get(world):
     assert len((await cache.get(cid=other)).bytecode) == 0
 
 
-async def test_has_does_not_transfer_the_program(world, monkeypatch):
+async def test_has_method_does_not_transfer_the_program(world, monkeypatch):
     cache = (await world.whole.bytecode_cache()).cache
     cid = (await cache.put(bytecode=bytes(1_000_000))).cid
     moved, send = [], MemoryLink.send
@@ -278,7 +278,7 @@ async def test_slow_compilation_does_not_delay_other_calls(world, monkeypatch):
     await (await slow).kill()
 
 
-async def test_an_ended_process_is_gone_before_its_wait_is_answered(world):
+async def test_ended_process_is_removed_before_wait_returns(world):
     for _ in range(50):
         process = await spawn(world.whole, EXIT_7)
         assert (await process.wait()).exit_code == 7
@@ -536,7 +536,7 @@ async def test_bytes_written_before_the_session_is_offered_are_kept(world, c_pro
     await claimed.wait()
 
 
-async def test_node_wide_executor_sees_all_and_spawns_below_its_holder(world):
+async def test_node_wide_executor_lists_all_processes_and_spawns_children_of_its_holder(world):
     stranger = await world.node.spawn(SLEEP)
     root = await world.node.spawn(SLEEP)
     view = world.over_the_wire(ExecutorFacade(world.guests, root, whole=True))

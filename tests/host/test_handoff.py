@@ -90,7 +90,7 @@ def cut(cluster):
         connection.kill("the cable was cut")
 
 
-async def test_calls_keep_their_order_and_work_after_the_giver_has_left(cluster):
+async def test_calls_keep_their_order_and_work_after_the_giver_disconnects(cluster):
     box = Box()
     async with passed(cluster, box) as cap:
         calls = [cap.set(id=str(number), cap=None) for number in range(3)]
@@ -106,7 +106,7 @@ async def test_object_of_a_program_is_handed_off(cluster):
     assert list(program.kept) == ["probe"]
 
 
-async def test_chain_over_clients_and_nodes_ends_with_its_first_giver(tmp_path):
+async def test_revoking_the_first_giver_revokes_a_chain_of_handoffs(tmp_path):
     async with tenant_cluster(tmp_path, 3, ada=ALL, bob=ALL) as cluster:
         async with passed(cluster, Box()):
             pass
@@ -119,7 +119,7 @@ async def test_chain_over_clients_and_nodes_ends_with_its_first_giver(tmp_path):
         assert not await works(last)
 
 
-async def test_nodes_pass_a_capability_on_and_drop_out_of_its_path(tmp_path):
+async def test_nodes_that_pass_on_a_capability_leave_its_call_path(tmp_path):
     async with tenant_cluster(tmp_path, 4) as cluster:
         cap = Box()
         for giver, recipient in zip(cluster.clusters, cluster.clusters[1:], strict=False):
@@ -130,7 +130,7 @@ async def test_nodes_pass_a_capability_on_and_drop_out_of_its_path(tmp_path):
         assert await works(cap)
 
 
-async def test_revoking_the_giver_on_the_host_ends_the_capability_and_its_results(cluster):
+async def test_revoking_the_giver_on_the_host_also_revokes_derived_capabilities(cluster):
     async with passed(cluster, Box()) as cap:
         pass
     result = (await cap.get(id="")).cap._as(CapStore)
@@ -247,7 +247,7 @@ async def test_object_of_a_client_is_proxied_by_its_node(cluster):
         assert await works(cap)
 
 
-async def test_falls_back_if_the_recipient_may_not_log_in_at_the_host(cluster):
+async def test_handoff_falls_back_if_the_recipient_may_not_log_in_at_the_host(cluster):
     policy = cluster.policy()
     policy.accounts = {**policy.accounts, cluster.clusters[1].me: None}
     cluster.clusters[0].use_policy(policy)
@@ -256,7 +256,7 @@ async def test_falls_back_if_the_recipient_may_not_log_in_at_the_host(cluster):
     assert not await works(cap)
 
 
-async def test_falls_back_if_the_recipient_cannot_reach_the_host(cluster, monkeypatch):
+async def test_handoff_falls_back_if_the_recipient_cannot_reach_the_host(cluster, monkeypatch):
     async def unreachable(_peer):
         raise UnreachableError("a firewall is in the way")
 

@@ -20,7 +20,7 @@ def linked():
     return pairs
 
 
-def test_link_and_unlink_emit_join_and_part():
+def test_link_and_unlink_emit_join_and_part_actions():
     pairs = Pairs()
     assert pairs.ask("ab", 1, linked=True) == [Join("ab", 1)]
     assert pairs.done("ab") == [Answer(1)]
@@ -48,7 +48,7 @@ def test_requests_are_processed_in_order():
     assert pairs.done("ab") == [Answer(4)]
 
 
-def test_a_refused_link_leaves_nothing():
+def test_refused_link_leaves_no_state():
     pairs = Pairs()
     pairs.ask("ab", 1, linked=True)
     pairs.ask("ab", 2, linked=True)

@@ -19,7 +19,7 @@ HELLO = b"""(module
     (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 24)))))"""
 
 
-async def test_look_does_not_consume_output():
+async def test_peeking_does_not_consume_output():
     capture = Capture(10)
     capture.write(None, b"0123456")
     for _ in range(2):
@@ -37,7 +37,7 @@ async def test_look_does_not_consume_output():
     assert await capture.look(13, 3, wait=True) == (13, b"", True)
 
 
-async def test_look_waits_for_new_output():
+async def test_peeking_waits_for_new_output():
     capture = PipeOutput(10)
     looking = asyncio.ensure_future(capture.look(0, 10, wait=True))
     await asyncio.sleep(0)

@@ -140,7 +140,7 @@ async def test_fetch_is_cancelled_when_no_waiter_is_left():
     assert not fetcher._in_progress
 
 
-async def test_the_next_holder_is_tried():
+async def test_next_holder_is_tried_when_one_fails():
     fetcher = Fetcher()
     fetcher.cluster_peers = Others(None, Kept(parts=8), Kept())
     assert await fetcher.fetch(NAME, client(Kept(parts=8))) == CONTENT

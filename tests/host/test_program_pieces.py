@@ -109,7 +109,7 @@ async def test_small_program_is_fetched_from_the_requester():
     assert (source.bytes, other.bytes) == (5, 0)
 
 
-async def test_false_manifest_is_detected_and_another_holder_is_used():
+async def test_forged_manifest_is_detected_and_another_holder_is_used():
     """The chunks match their senders' manifest, but do not belong to the program."""
     liars, honest = [Holder(bytes(len(CONTENT))) for _ in range(2)], Holder()
     assert await fetch(liars[0], liars[1], honest) == CONTENT

@@ -194,6 +194,6 @@ async def test_invalid_node_options_are_rejected():
                 pass
 
 
-def test_grant_membership_is_by_name():
+def test_grant_contains_only_the_capabilities_it_names():
     assert "exec" in Grant(everything=True)
     assert "exec" not in Grant(frozenset({"view"}))

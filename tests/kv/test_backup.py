@@ -178,7 +178,7 @@ async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes,
 
 @pytest.mark.slow
 @needs_etcd
-async def test_move_to_etcd_and_back(saved, tmp_path):
+async def test_store_moves_to_etcd_and_back(saved, tmp_path):
     async with contextlib.AsyncExitStack() as stack:
         address = f"etcd://127.0.0.1:{await stack.enter_async_context(etcd_server(tmp_path / 'etcd'))}"
         one, two = [await stack.enter_async_context(Node(data=tmp_path / n, store=address)) for n in "ab"]

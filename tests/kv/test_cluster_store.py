@@ -141,7 +141,7 @@ async def test_cluster_on_etcd_rejects_a_node_without_the_store_option(nodes, tm
             await nodes.stop(name)
 
 
-async def test_empty_store_yields_to_one_with_data(nodes):
+async def test_empty_store_is_replaced_by_a_store_with_data(nodes):
     [first] = await nodes.start("anna", ns="one")
     assert await first.get("a") is None  # the read creates a store
     await nodes.stop("anna")

@@ -20,7 +20,7 @@ def directory(tmp_path):
 
 @pytest.mark.parametrize("name", ["identity", "history"])
 @pytest.mark.parametrize("content", [b"", b"\xff\0", b"[1]"])
-def test_a_damaged_file_is_named(directory, tmp_path, name, content):
+def test_error_names_the_damaged_file(directory, tmp_path, name, content):
     (tmp_path / "store" / name).write_bytes(content)
     with pytest.raises(LocalError, match=f"{name} is damaged"):
         getattr(directory, name)()

@@ -124,7 +124,7 @@ async def test_failover_times(tmp_path, fault, role):
     print(fault, role, *(f"{seconds:.2f}" for seconds in sorted(times)))
 
 
-async def test_expired_tokens_and_a_watch_far_behind(tmp_path):
+async def test_engine_handles_expired_tokens_and_a_lagging_watch(tmp_path):
     async with (
         asyncio.timeout(120),
         etcd_cluster(tmp_path, token_ttl="2s") as etcd,
@@ -150,7 +150,7 @@ async def test_expired_tokens_and_a_watch_far_behind(tmp_path):
 
 
 @pytest.mark.timeout(1200)  # it runs ten test files, each test with its own timeout
-async def test_suites_of_the_store_and_of_work_pass_on_etcd(tmp_path):
+async def test_store_and_work_test_suites_pass_on_etcd(tmp_path):
     async with etcd_cluster(tmp_path) as etcd:
         process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "pytest", "-q", "-x", "--tb=short", "-p", "no:cacheprovider"),

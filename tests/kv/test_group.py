@@ -51,7 +51,7 @@ def test_cluster_without_data_directories_raises():
         where("anna", {})
 
 
-def test_empty_and_replaced_stores_yield():
+def test_empty_or_superseded_store_gives_way_to_another_store():
     empty_a, empty_b = Copy("a", 1), Copy("b", 1)
     assert must_yield(empty_a, full("b"))
     assert not must_yield(full("b"), empty_a)
@@ -62,7 +62,7 @@ def test_empty_and_replaced_stores_yield():
     assert not must_yield(full("a", 1), full("a", 2))
 
 
-def test_two_stores_with_data_raise():
+def test_two_stores_with_data_raise_an_error():
     copies = {"anna": full("s1"), "bert": full("s2")}
     for peer in copies:
         with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):

@@ -16,7 +16,7 @@ from wetware.kv.core.transaction import Transaction
 EVERYTHING = Grant(everything=True)
 
 
-def test_only_the_sole_claimant_of_a_voter_is_inherited():
+def test_voter_is_inherited_only_if_exactly_one_node_claims_its_id():
     claims = {"anna": 1, "bert": 2, "cleo": 3, "impostor": 3, "learner": 4}
     assert inherit({}, (1, 2, 3), claims, {"anna"}) == {2: "bert"}
     assert inherit({}, (), claims, {"anna"}) == {}

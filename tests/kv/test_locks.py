@@ -9,7 +9,7 @@ from wetware import Node
 from wetware.errors import BrokenError
 
 
-async def test_holders_exclude_each_other_and_tokens_grow(store):
+async def test_lock_is_mutually_exclusive_and_fencing_tokens_increase(store):
     tokens = []
 
     async def hold():

@@ -153,7 +153,7 @@ def test_a_first_read_leaves_the_store_usable(monkeypatch, seed):
     simulated(monkeypatch, seed, 3, run)
 
 
-def test_a_node_that_the_policy_does_not_admit_takes_no_part(monkeypatch, caplog):
+def test_node_not_admitted_by_the_policy_does_not_join_the_store(monkeypatch, caplog):
     async def run(world):
         node, free, foreign = world.hosts
         world.denied = {free.me, foreign.me}
@@ -167,7 +167,7 @@ def test_a_node_that_the_policy_does_not_admit_takes_no_part(monkeypatch, caplog
     assert "node1 takes no part in the store" in caplog.text
 
 
-def test_a_named_blob_needs_a_majority_of_the_voters(monkeypatch):
+def test_referenced_blob_must_reach_a_majority_of_the_voters(monkeypatch):
     async def run(world):
         await world.hosts[0].store.commit(write("k"))
         await world.until(lambda: sum(host.store.own.votes for host in world.hosts) == 3)

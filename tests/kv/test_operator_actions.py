@@ -81,7 +81,7 @@ def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action)
 
 
 @pytest.mark.slow
-def test_a_write_lost_to_an_old_copy_is_kept_and_reported(monkeypatch, caplog):
+def test_write_lost_through_a_stale_replica_is_set_aside_and_reported(monkeypatch, caplog):
     async def run(world):
         a, b, c = world.hosts
         await put(a, "first")
@@ -151,14 +151,14 @@ def test_removal_keeps_the_quorum(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
-def test_random_operator_actions_between_crashes_and_cuts(monkeypatch, seed):
+def test_random_operator_actions_survive_crashes_and_partitions(monkeypatch, seed):
     simulate_operator(monkeypatch, seed, hosts=3, voters=3)
 
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(2, 22))
 @pytest.mark.parametrize(("hosts", "voters"), [(3, 3), (4, 3), (7, 5)])
-def test_random_operator_actions_with_spares_and_five_voters(monkeypatch, seed, hosts, voters):
+def test_random_operator_actions_are_safe_with_spares_and_five_voters(monkeypatch, seed, hosts, voters):
     simulate_operator(monkeypatch, seed, hosts, voters)
 
 

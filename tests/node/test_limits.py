@@ -65,7 +65,7 @@ async def test_a_c_program_runs_out_of_memory(node, c_program, mode, kind):
 
 
 @pytest.mark.parametrize("pages", [1, 2, 7, 16, 64])
-async def test_memory_limit_is_exact_to_the_page(node, pages):
+async def test_memory_limit_is_enforced_at_page_granularity(node, pages):
     program = guest(
         f"""(if (i32.eq (memory.grow (i32.const {pages - 1})) (i32.const -1))
           (then (call $proc_exit (i32.const 1))))
@@ -76,7 +76,7 @@ async def test_memory_limit_is_exact_to_the_page(node, pages):
     assert await end_of(node, program, Limits(memory=pages * PAGE)) == Exited(0)
 
 
-async def test_the_declared_minimum_is_checked_at_the_spawn(node):
+async def test_declared_minimum_memory_is_checked_at_spawn(node):
     program = guest("", pages=10)
     assert await end_of(node, program, Limits(memory=10 * PAGE)) == Exited(0)
     with pytest.raises(LimitError) as caught:
@@ -89,7 +89,7 @@ async def test_the_declared_minimum_is_checked_at_the_spawn(node):
 
 
 @pytest.mark.parametrize("memory", [0, 1, PAGE - 1])
-async def test_a_program_without_memory_needs_none(node, memory):
+async def test_program_without_memory_needs_no_memory_budget(node, memory):
     assert await end_of(node, EMPTY, Limits(memory=memory)) == Exited(0)
     with pytest.raises(LimitError):
         await node.spawn(guest(""), limits=Limits(memory=memory))
@@ -278,7 +278,7 @@ def maps_now():
     return len(Path("/proc/self/maps").read_text().splitlines())
 
 
-async def test_process_uses_no_more_maps_than_it_is_charged(node):
+async def test_process_uses_no_more_memory_maps_than_it_is_charged_for(node):
     memories = "".join(f"(memory $m{i} 1)" for i in range(99))
     grow = "".join(f"(drop (memory.grow $m{i} (i32.const 1)))" for i in range(99))
     for source in (

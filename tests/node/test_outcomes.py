@@ -42,7 +42,7 @@ async def test_exit_code_is_reported(node, code):
     assert reason.wait_code == code
 
 
-async def test_returning_from_start_is_code_0(node):
+async def test_returning_from_the_start_export_exits_with_code_0(node):
     assert await end_of(node, EMPTY) == Exited(0)
 
 

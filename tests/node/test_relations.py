@@ -52,7 +52,7 @@ async def test_a_ring_of_links_ends_as_a_whole(node):
     assert origins == {ring[3].pid}
 
 
-async def test_unlinked_processes_end_alone(node):
+async def test_exit_does_not_propagate_after_unlink(node):
     one, other = await node.spawn(SLEEPING), await node.spawn(SLEEPING)
     one.link(other)
     other.unlink(one)
@@ -182,7 +182,7 @@ async def test_waits_and_monitors_are_limited_and_cancellation_frees_a_slot(node
     assert await process.wait() == KILLED
 
 
-async def test_a_wait_that_times_out_leaves_nothing(node):
+async def test_timed_out_wait_leaves_no_waiter(node):
     process = await node.spawn(SLEEPING)
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.01):

@@ -159,7 +159,7 @@ def test_stalled_reader_blocks_only_its_writers(kind):
                     end.close()
 
 
-def test_a_reader_that_reads_late_gets_everything():
+def test_late_reader_receives_all_output():
     with Program("resumed") as program:
         assert program.reported() == "blocked"
         output, errors = program.end()
@@ -167,7 +167,7 @@ def test_a_reader_that_reads_late_gets_everything():
     assert errors == "0\n"
 
 
-def test_a_terminal_that_is_read_slowly_gets_everything():
+def test_slowly_read_terminal_receives_all_output():
     master, slave = pty.openpty()
     with Program("resumed", stdout=slave) as program:
         os.close(slave)
@@ -209,7 +209,7 @@ async def test_full_capture_keeps_the_tail_and_counts_dropped_bytes(node, c_prog
     assert kept.endswith(b"flood...flood..\n")
 
 
-async def test_a_capture_that_is_read_drops_nothing(node, c_program):
+async def test_capture_drops_nothing_while_it_is_being_read(node, c_program):
     process = await node.spawn(c_program("lines"), args=["line", "2000"], stdout="capture")
     lines = [line async for line in process.stdout]
     assert lines == [f"line {i} of 2000\n".encode() for i in range(2000)]

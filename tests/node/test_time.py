@@ -215,7 +215,7 @@ async def test_nonblocking_read_returns_eagain(node):
 # --- resource use ---
 
 
-async def test_a_thousand_sleepers_take_no_thread_each(node):
+async def test_thousand_sleeping_processes_need_no_extra_threads(node):
     program = await node.load(SLEEPING)
     first = await node.spawn(program)
     await settled(first, "waiting")
@@ -272,7 +272,7 @@ async def test_timer_heap_stays_bounded():
         assert size(clock) == 0, name
 
 
-async def test_ended_sleepers_leave_the_heap():
+async def test_ended_sleeping_processes_leave_the_timer_heap():
     clock = clock_at_rest()
     far = time.monotonic_ns() + 10**15
     for _ in range(10_000):

@@ -15,7 +15,7 @@ from wetware.pool.pool import Pool
 pytestmark = PYTHON_GUESTS
 
 
-async def test_cancelled_runs_leave_nothing():
+async def test_cancelled_runs_leave_no_processes_or_state():
     """Uses one node without a cluster."""
     async with Node() as node:
         pool, places = node.pool(per_node_concurrency=1), []

@@ -72,7 +72,7 @@ def test_choosing_another_parent_does_not_escape_a_budget():
     assert (budget.live, others.live) == (3, 2)
 
 
-def test_an_ended_process_keeps_no_budget():
+def test_ended_process_releases_its_budget():
     table, budget = ProcessTable(), Budget()
     root = spawn(table, budget=budget)
     assert budget.root is root

@@ -39,7 +39,7 @@ def entry_in(state):
 
 @pytest.mark.parametrize("target", get_args(Lifecycle))
 @pytest.mark.parametrize("source", get_args(Lifecycle))
-def test_a_process_changes_its_state_by_the_listed_transitions_only(source, target):
+def test_only_listed_state_transitions_are_allowed(source, target):
     entry = entry_in(source)
     if any((way.source, way.target) == (source, target) for way in TRANSITIONS):
         entry.enter(target)

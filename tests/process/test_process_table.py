@@ -96,7 +96,7 @@ def test_fully_linked_group_notifies_each_monitor_once():
     assert {i.reason.origin for i in told if isinstance(i.reason, Linked)} == {clique[30].pid}
 
 
-def test_an_ended_process_keeps_no_other_alive():
+def test_ended_process_holds_no_references_to_other_processes():
     table = ProcessTable()
     parent = spawn(table, what="mine")
     child = spawn(table, parent.pid, link_to=parent, monitors=("m",))
@@ -168,12 +168,12 @@ def test_a_refused_spawn_changes_nothing():
     assert spawn(table).pid == 2
 
 
-def test_an_unknown_stimulus_is_an_internal_error():
+def test_unknown_event_is_an_internal_error():
     with pytest.raises(InternalError, match="unknown stimulus for the process table: str"):
         ProcessTable().handle("spawn")
 
 
-def test_an_internal_error_lists_the_most_recent_stimuli():
+def test_internal_error_lists_the_most_recent_events():
     table = ProcessTable()
     entry = spawn(table, what="not told")
     run(table, Wait(entry, object()), Kill(entry))

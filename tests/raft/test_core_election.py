@@ -461,7 +461,7 @@ def test_granted_pre_vote_does_not_change_hard_state():
     assert node.raw.status().hard_state == HardState()
 
 
-def test_pre_vote_for_the_current_term_requires_an_unused_vote():
+def test_pre_vote_for_the_current_term_is_granted_only_before_voting():
     node = Node(storage=storage_with(term=3, vote=2), pre_vote=True)
     node.step(T.PRE_VOTE, 3, term=3)
     node.step(T.PRE_VOTE, 2, term=3)
@@ -564,7 +564,7 @@ def test_a_leader_without_quorum_steps_down():
 
 
 @pytest.mark.parametrize("kind", [T.APP_RESP, T.HEARTBEAT_RESP])
-def test_one_response_per_interval_keeps_the_leader(kind):
+def test_one_response_per_interval_keeps_the_leader_in_office(kind):
     node = Node(check_quorum=True)
     node.lead()
     for _ in range(5):
@@ -583,7 +583,7 @@ def test_learners_do_not_count_for_check_quorum():
     assert node.raw.role is Role.FOLLOWER
 
 
-def test_without_check_quorum_a_leader_stays():
+def test_leader_does_not_step_down_when_check_quorum_is_off():
     node = Node()
     node.lead()
     node.tick(100)

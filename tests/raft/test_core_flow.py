@@ -153,7 +153,7 @@ def test_acknowledged_follower_switches_to_replicate():
     assert (node.progress(2).match, node.progress(2).next) == (1, 7)
 
 
-def test_a_full_window_stops_the_stream_until_an_answer():
+def test_full_window_pauses_appends_until_a_response_arrives():
     node = Node(max_inflight_messages=3)
     node.lead()
     node.acknowledge(2, 3)

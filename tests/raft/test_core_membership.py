@@ -81,7 +81,7 @@ def test_a_removed_follower_no_longer_counts():
     assert leader.data() == [b"x"]
 
 
-def test_a_smaller_quorum_can_commit_more():
+def test_shrinking_the_quorum_can_advance_the_commit_index():
     """Thesis 4.1: entries that lacked a majority of four voters have one of three."""
     node = Node(voters=(1, 2, 3, 4))
     node.lead(2, 3)
@@ -263,7 +263,7 @@ def test_malformed_change_is_refused():
     assert node.log.last_index == before
 
 
-def test_a_joint_membership_must_be_left_before_the_next_change():
+def test_joint_membership_must_end_before_the_next_change():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     leader.raw.propose_conf_change(change((REMOVE, 3), transition=Transition.JOINT_EXPLICIT))
@@ -315,7 +315,7 @@ def test_context_is_stored_with_the_change():
 # --- joint memberships (4.3) ------------------------------------------------------------------------------
 
 
-def test_a_joint_decision_needs_both_halves():
+def test_joint_decision_needs_a_majority_of_both_configurations():
     node = Node(voters=(1, 2, 3))
     node.lead()
     node.acknowledge(2, 3)
@@ -411,7 +411,7 @@ def test_leaving_joint_waits_for_a_leadership_transfer():
     assert len(pending(node)) == 1, "with the next entry that is applied"
 
 
-def test_votes_are_requested_from_both_halves():
+def test_votes_are_requested_from_both_joint_configurations():
     joint = ConfState((1, 4), (1, 2, 3))
     node = Node(storage=storage_with(conf_state=joint))
     node.raw.campaign()
@@ -422,7 +422,7 @@ def test_votes_are_requested_from_both_halves():
     assert node.raw.role is Role.LEADER
 
 
-def test_check_quorum_requires_both_halves():
+def test_check_quorum_requires_both_joint_configurations():
     joint = ConfState((1, 4, 5), (1, 2, 3))
     node = Node(storage=storage_with(conf_state=joint), check_quorum=True)
     node.lead(2, 4)

@@ -227,7 +227,7 @@ def progress(state=FlowState.PROBE, match=3, next_index=5, **fields):
         (FlowState.SNAPSHOT, True, True),
     ],
 )
-def test_paused_depends_on_state_and_flow_control(state, flow_paused, paused):
+def test_follower_pause_depends_on_its_state_and_flow_control(state, flow_paused, paused):
     assert progress(state, flow_paused=flow_paused).paused is paused
 
 
@@ -235,7 +235,7 @@ def test_paused_depends_on_state_and_flow_control(state, flow_paused, paused):
     ("index", "news", "match", "next_index"),
     [(2, False, 3, 5), (3, False, 3, 5), (4, True, 4, 5), (5, True, 5, 6), (9, True, 9, 10)],
 )
-def test_acknowledgement_advances_match_and_next(index, news, match, next_index):
+def test_acknowledgement_advances_the_match_and_next_indexes(index, news, match, next_index):
     one = progress(flow_paused=True)
     assert one.acknowledged(index) is news
     assert (one.match, one.next, one.flow_paused) == (match, next_index, not news)
@@ -259,7 +259,9 @@ def test_acknowledgement_advances_match_and_next(index, news, match, next_index)
         (FlowState.PROBE, 0, 1, 0, 0, True, 1),
     ],
 )
-def test_rejection_lowers_next_unless_stale(state, match, next_index, rejected, hint, news, after):
+def test_rejection_lowers_the_next_index_unless_it_is_stale(
+    state, match, next_index, rejected, hint, news, after
+):
     one = progress(state, match, next_index, flow_paused=True, sent_commit=9)
     assert one.rejected(rejected, hint) is news
     assert one.next == after
@@ -271,7 +273,7 @@ def test_new_progress_can_bump_the_commit_index():
     assert progress(match=0, next_index=2).can_bump_commit(1)
 
 
-def test_become_probe_resets_next_and_inflights():
+def test_entering_probe_state_resets_the_next_index_and_inflights():
     one = progress(FlowState.REPLICATE, 3, 9, sent_commit=8, flow_paused=True)
     one.inflights.add(5, 1)
     one.become_probe()
@@ -284,13 +286,13 @@ def test_become_probe_resets_next_and_inflights():
     )
 
 
-def test_become_probe_without_a_match_starts_at_index_1():
+def test_probe_state_without_a_match_starts_at_index_1():
     one = progress(FlowState.REPLICATE, 0, 9)
     one.become_probe()
     assert one.next == 1
 
 
-def test_become_probe_after_a_snapshot_starts_behind_it():
+def test_probe_state_after_a_snapshot_starts_after_the_snapshot_index():
     one = progress()
     one.become_snapshot(20)
     assert (one.state, one.next, one.pending_snapshot, one.sent_commit) == (FlowState.SNAPSHOT, 21, 20, 20)
@@ -302,7 +304,7 @@ def test_become_probe_after_a_snapshot_starts_behind_it():
     assert one.next == 31
 
 
-def test_become_replicate_starts_after_match():
+def test_replicate_state_starts_after_the_match_index():
     one = progress(flow_paused=True)
     one.become_replicate()
     assert (one.state, one.next, one.flow_paused) == (FlowState.REPLICATE, 4, False)
@@ -347,7 +349,7 @@ def test_sending_during_a_snapshot_is_an_internal_error():
         (9, 5, 6, False),
     ],
 )
-def test_can_bump_commit_only_when_the_follower_would_learn_more(commit, sent_commit, next_index, can):
+def test_commit_index_is_sent_only_if_it_is_new_to_the_follower(commit, sent_commit, next_index, can):
     assert progress(next_index=next_index, sent_commit=sent_commit).can_bump_commit(commit) is can
 
 
@@ -405,7 +407,7 @@ def test_new_term_resets_votes_and_progress():
     ]
 
 
-def test_singleton_means_the_only_voter():
+def test_singleton_is_true_only_for_a_sole_voter():
     assert tracker(1).is_singleton(1)
     assert not tracker(1).is_singleton(2)
     assert not tracker(1, 2).is_singleton(1)
@@ -415,7 +417,7 @@ def test_singleton_means_the_only_voter():
     assert not joint.is_singleton(1)
 
 
-def test_quorum_active_counts_recently_active_voters():
+def test_quorum_check_counts_recently_active_voters():
     made = tracker(1, 2, 3)
     assert made.quorum_active()
     made.clear_active(1)

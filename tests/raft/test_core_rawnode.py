@@ -63,7 +63,7 @@ def test_advance_must_follow_a_ready():
         Node().raw.advance()
 
 
-def test_has_ready_matches_the_contents_of_ready():
+def test_has_ready_agrees_with_the_contents_of_ready():
     """Checked on every node, at every step of a short history."""
     group = Group(1, 2, 3, seed=4)
     dice = random.Random(1)
@@ -105,14 +105,14 @@ def test_hard_state_is_reported_when_it_changes():
     assert (ready.hard_state, ready.must_sync) == (HardState(3, 3, 1), True)
 
 
-def test_a_vote_alone_must_be_synced():
+def test_ready_with_only_a_vote_must_be_synced():
     node = Node(storage=storage_with(term=3))
     node.step(T.VOTE, 3)
     ready = node.handle()
     assert (ready.hard_state, ready.must_sync) == (HardState(3, 3, 0), True)
 
 
-def test_entries_alone_must_be_synced():
+def test_ready_with_only_entries_must_be_synced():
     node = Node()
     node.lead()
     node.raw.propose(b"x")
@@ -162,7 +162,7 @@ def test_entries_are_applied_once_and_in_order():
         assert indexes == list(range(2, leader.log.last_index + 1))
 
 
-def test_a_follower_may_apply_what_the_same_ready_stores():
+def test_follower_may_apply_entries_that_the_same_ready_stores():
     node = Node(storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1, 1), commit=1)
     ready = node.raw.ready()
@@ -356,7 +356,7 @@ def test_a_snapshot_goes_through_the_append_thread():
     assert node.raw.applied == 11
 
 
-def test_a_stored_snapshot_counts_even_if_the_term_has_moved_on():
+def test_stored_snapshot_is_applied_even_if_the_term_has_advanced():
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(11, 1, ConfState((1, 2, 3))))
     append, _, _ = parts(node.raw.ready())
@@ -365,7 +365,7 @@ def test_a_stored_snapshot_counts_even_if_the_term_has_moved_on():
     assert node.raw.applied == 11
 
 
-def test_applying_is_bounded_across_ready():
+def test_applied_entries_are_bounded_across_ready_batches():
     node = async_leader(voters=(1,), max_committed_size_per_ready=60)
     node.raw.propose(*[b"data"] * 5)
     append, _, _ = parts(node.raw.ready())
@@ -546,7 +546,7 @@ def test_safety_options_are_on_by_default():
     assert config.max_uncommitted_size < NO_LIMIT
 
 
-def test_errors_belong_to_the_right_families():
+def test_errors_derive_from_the_expected_base_classes():
     assert issubclass(NoLeaderError, BrokenError)
     assert issubclass(RefusedError, LocalError)
     assert issubclass(OverloadedError, LimitError)

@@ -109,7 +109,7 @@ def test_heartbeats_carry_no_context_when_nothing_waits():
     assert {message.context for message in node.sent(T.HEARTBEAT)} == {b""}
 
 
-def test_a_majority_must_answer():
+def test_read_needs_responses_from_a_majority():
     node = Node(voters=(1, 2, 3, 4, 5), learners=(6,))
     node.lead()
     node.acknowledge(2, 3)
@@ -125,7 +125,7 @@ def test_a_majority_must_answer():
     assert len(node.read_states) == 1
 
 
-def test_both_halves_of_a_joint_membership_must_answer():
+def test_read_needs_responses_from_both_joint_configurations():
     from wetware.raft.core import ConfState
 
     node = Node(storage=storage_with(conf_state=ConfState((1, 4, 5), (1, 2, 3))))
@@ -360,7 +360,7 @@ def test_a_lease_needs_a_majority():
     assert [state.context for state in node.raft.read_states] == [b"r", b"s"]
 
 
-def test_sending_timeout_now_ends_the_lease():
+def test_sending_a_timeout_now_message_ends_the_lease():
     node = established(**LEASE)
     node.raw.transfer_leader(2)
     assert node.sent(T.TIMEOUT_NOW)

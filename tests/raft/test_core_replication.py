@@ -28,7 +28,7 @@ def test_new_leader_appends_an_entry_of_its_term():
     assert node.terms() == [1, 2, 3]
 
 
-def test_a_leader_writes_its_first_entry_before_it_counts_it():
+def test_leader_commits_its_first_entry_only_after_storing_it():
     node = Node(voters=(1,))
     node.raw.campaign()
     node.handle()
@@ -75,7 +75,7 @@ def test_a_leader_does_not_count_itself_before_its_disk_has_the_entry():
         ((2, 1, 2, 2), (1, 1), 2, 0),
     ],
 )
-def test_only_current_term_entries_are_committed_by_counting(matches, terms, term, committed):
+def test_only_current_term_entries_are_committed_by_counting_replicas(matches, terms, term, committed):
     from wetware.raft.core import replication
 
     node = Node(storage=storage_with(terms, voters=range(1, len(matches) + 1), term=term))
@@ -85,7 +85,7 @@ def test_only_current_term_entries_are_committed_by_counting(matches, terms, ter
     assert node.log.committed == committed
 
 
-def test_figure_8_an_old_entry_on_a_majority_is_not_committed():
+def test_old_term_entry_on_a_majority_is_not_committed_as_in_raft_figure_8():
     """Thesis figure 3.7: it could still be overwritten until an entry of the current term commits."""
     node = Node(storage=storage_with((1, 2), voters=(1, 2, 3, 4, 5), term=3))
     node.lead(2, 3)
@@ -193,7 +193,7 @@ def test_append_is_accepted_if_the_previous_entry_matches(
     assert node.log.committed == committed
 
 
-def test_a_conflicting_tail_is_replaced_from_the_first_difference_on():
+def test_conflicting_tail_is_replaced_starting_at_the_first_difference():
     node = Node(storage=storage_with((1, 2, 3, 3, 3), term=4))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 2, 4))
     ready = node.handle()
@@ -301,7 +301,7 @@ def test_old_rejections_change_nothing():
         (1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3),
     ],
 )
-def test_leader_repairs_every_log_of_figure_7(terms):
+def test_leader_repairs_every_follower_log_in_raft_figure_7(terms):
     """Thesis figure 3.6 (figure 7 of the paper)."""
     leader = (1, 1, 1, 4, 4, 5, 5, 6, 6, 6)
     nodes = {

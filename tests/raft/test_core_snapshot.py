@@ -135,7 +135,7 @@ def test_snapshot_report_without_a_pending_snapshot_is_ignored():
     assert node.progress(2).status() == before
 
 
-def test_unreachable_does_not_end_a_snapshot():
+def test_unreachable_report_does_not_abort_a_snapshot_transfer():
     node = compacted(11)
     needs_snapshot(node)
     node.raw.report_unreachable(2)
@@ -230,7 +230,7 @@ def test_a_snapshot_without_this_node_is_not_installed():
 @pytest.mark.parametrize(
     "state", [ConfState((2, 3), learners=(1,)), ConfState((2, 3), (1, 2)), ConfState((2,), (1, 2), (), (1,))]
 )
-def test_learners_and_outgoing_voters_install_too(state):
+def test_learners_and_outgoing_voters_also_install_snapshots(state):
     node = Node(storage=storage_with((1,), term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(9, 1, state))
     assert node.log.last_index == 9
@@ -249,7 +249,7 @@ def test_a_snapshot_message_without_snapshot_is_refused():
         node.step(T.SNAP, 2)
 
 
-def test_a_promoted_learner_learns_it_from_the_snapshot():
+def test_learner_discovers_its_promotion_from_a_snapshot():
     node = Node(4, voters=(1, 2, 3), learners=(4,))
     node.step(T.SNAP, 2, term=1, snapshot=Snapshot(9, 1, ConfState((1, 2, 3, 4))))
     node.work()

@@ -96,13 +96,13 @@ def test_keys_are_independent():
     assert check_register(bad).key == "z"
 
 
-def test_violation_reports_the_explained_prefix():
+def test_violation_reports_the_linearizable_prefix():
     violation = check_register(BAD["a stale read"])
     assert [operation.input for operation in violation.explained] == [PUT1, PUT2]
     assert violation.unexplained.output == 1
 
 
-def test_return_before_call_is_rejected():
+def test_operation_that_returns_before_it_is_called_is_rejected():
     with pytest.raises(LocalError, match="returns before it is called"):
         check_register(history(("a", 5, 4, GET, None)))
 

@@ -39,7 +39,7 @@ async def test_a_put_is_committed_and_applied_everywhere():
             assert sorted(await node.items()) == [(b"key %d" % one, b"value %d" % one) for one in (1, 2, 3)]
 
 
-async def test_a_group_of_one_grows_by_five_that_join_at_once():
+async def test_five_members_join_a_single_member_group_concurrently():
     async with group_of(1) as group:
         await group.nodes[1].put(b"a", b"1")
         for one in range(2, 7):
@@ -485,7 +485,7 @@ async def test_members_recover_from_disk_after_restart(tmp_path):
         assert dict(await group.nodes[3].items()) == {b"%d" % number: b"y" * 20 for number in range(100)}
 
 
-async def test_without_threads_the_disk_is_written_on_the_loop(tmp_path, monkeypatch):
+async def test_disk_is_written_on_the_event_loop_if_threads_are_unavailable(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.raft.node.writer._THREADS", False)
     threads = threading.active_count()
     async with group_of(1, 2, 3, stores=lambda one: DurableLog.open(tmp_path / str(one))) as group:

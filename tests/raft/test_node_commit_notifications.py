@@ -30,7 +30,7 @@ def commit(node):
     return sent
 
 
-def test_without_announcements_commit_travels_with_the_next_message():
+def test_without_notifications_the_commit_index_is_sent_with_the_next_message():
     node, _ = leading()
     assert commit(node) == [(2, 1, 1), (3, 1, 1)]
     assert told(node) == []
@@ -39,7 +39,7 @@ def test_without_announcements_commit_travels_with_the_next_message():
     assert [message.commit for message in node.sent(T.HEARTBEAT)] == [3, 3]
 
 
-def test_announcement_goes_only_to_followers_that_lack_it():
+def test_commit_notification_goes_only_to_followers_that_lack_the_commit_index():
     node, _ = leading()
     commit(node)
     node.raw.announce_commit(1)
@@ -53,7 +53,7 @@ def test_announcement_goes_only_to_followers_that_lack_it():
     assert told(node) == [(3, 3, 0)]
 
 
-def test_a_follower_announces_nothing():
+def test_follower_sends_no_commit_notifications():
     node = Node(announce_commits=False)
     node.step(T.APP, 2, term=1, index=0, commit=0)
     node.work()

@@ -71,7 +71,7 @@ def test_voter_campaigns_early_after_leader_silence_too():
     assert follower.campaigns
 
 
-def test_of_several_voters_one_campaigns_at_once_and_the_others_at_their_next_tick():
+def test_one_voter_campaigns_immediately_and_the_others_at_their_next_tick():
     for candidate, at_once in {2: True, 4: False, 5: False}.items():
         follower = Follower(voters=(1, 2, 3, 4, 5))
         follower.early.leader_lost(1)

@@ -176,7 +176,9 @@ def test_lost_leadership_returns_pending_requests():
         ((1, 2, 3, 4), (), {3, 4}, 1, []),
     ],
 )
-def test_dead_members_are_removed_within_the_minimum(voters, learners, silent, min_voters, removed):
+def test_dead_members_are_removed_down_to_the_minimum_group_size(
+    voters, learners, silent, min_voters, removed
+):
     dead = DeadMembers(after=3, min_voters=min_voters)
     state = ConfState(voters, learners=learners)
     for tick in range(3):

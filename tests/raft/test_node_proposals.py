@@ -88,7 +88,7 @@ def test_in_flight_commands_are_limited_to_half_the_session_window():
     assert log.executed == [b"%d" % number for number in range(20)]
 
 
-def test_batches_are_bounded_and_one_always_fits():
+def test_batch_size_is_bounded_but_a_batch_always_takes_one_command():
     log = Log()
     for number in range(4):
         log.proposals.put(number, b"x" * 100, 9)

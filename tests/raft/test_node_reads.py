@@ -11,7 +11,7 @@ def queue(**more):
     return ReadQueue(7, **({"max_waiting": 10, "ask_again_after": 1.0} | more))
 
 
-def test_reads_share_the_next_request_but_not_one_in_flight():
+def test_reads_share_the_next_request_and_never_join_one_in_flight():
     reads = queue()
     reads.ask("a", 9)
     reads.ask("b", 9)

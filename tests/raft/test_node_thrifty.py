@@ -63,7 +63,7 @@ def test_paused_follower_gets_entries_with_the_commit_notification():
     assert leader.told()[2] == 5
 
 
-def test_late_entry_goes_to_all_and_starts_a_new_trial():
+def test_late_entry_is_sent_to_all_followers_and_starts_a_new_trial():
     leader = Leader()
     leader.try_out(3)
     leader.node.raw.propose(b"x")
@@ -123,7 +123,7 @@ def test_requesting_follower_is_not_paused():
     assert leader.look() == {2: 1, 3: 1}
 
 
-def test_two_of_five_are_paused_and_none_of_two():
+def test_two_followers_are_paused_in_a_group_of_five_and_none_in_a_group_of_two():
     leader = Leader(2, 3, 4, 5)
     leader.try_out(5, 2)
     assert leader.node.raw.paused_followers == {3, 4}

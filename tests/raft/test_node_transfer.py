@@ -56,7 +56,7 @@ def test_empty_snapshot_has_no_chunks():
     assert incoming().begin(head(data=b"")).done().snapshot.data == b""
 
 
-def test_size_and_number_are_bounded_and_a_newer_one_replaces_the_older():
+def test_incoming_snapshots_are_bounded_and_a_newer_transfer_replaces_the_older():
     with pytest.raises(OverloadedError, match="max_snapshot_size"):
         incoming(max_size=1000).begin(head())
     arriving = incoming()

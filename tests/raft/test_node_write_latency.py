@@ -33,14 +33,14 @@ def test_only_small_writes_run_on_the_loop() -> None:
     assert not pace.here(float("inf"))
 
 
-def test_one_slow_write_sends_the_next_ones_to_the_thread() -> None:
+def test_one_slow_write_moves_later_writes_to_the_thread() -> None:
     pace = settled()
     pace.took(SLOW)
     assert not pace.here(100)
     assert until_here(pace, FAST) < 1000
 
 
-def test_slower_write_keeps_the_loop_away_longer() -> None:
+def test_slower_write_keeps_later_writes_off_the_loop_for_longer() -> None:
     slow, slower = settled(), settled()
     slow.took(SLOW)
     slower.took(10 * SLOW)

@@ -64,7 +64,7 @@ def test_earlier_index_replaces_all_queued_entries():
     assert places(save) == [(2, 3)]
 
 
-def test_a_write_is_bounded_and_one_always_fits():
+def test_write_size_is_bounded_but_a_write_always_takes_one_item():
     waiting = queue(*(append((1, index), answer=str(index)) for index in range(1, 8)), max_bytes=30)
     assert [len(waiting.next().entries) for _ in range(3)] == [3, 3, 1]
     assert len(queue(append((1, 1), (1, 2)), max_bytes=5).next().entries) == 2
@@ -199,7 +199,7 @@ def test_a_snapshot_that_fails_is_tried_again():
     assert (store.snapshot().data, reports) == (b"whole", [])
 
 
-def test_a_commit_index_alone_waits_for_the_next_write():
+def test_commit_index_update_is_deferred_until_the_next_write():
     log = writes()
     fill(log, upto=10)
     log.append(append(term=1, commit=8))

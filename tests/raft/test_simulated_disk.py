@@ -38,11 +38,11 @@ def test_synced_data_survives_power_loss():
     assert outcomes(lambda fs: written(fs, data=b"abc")) == {(("f", b"abc"),)}
 
 
-def test_a_name_needs_the_directory_synced():
+def test_file_name_is_durable_only_after_a_directory_sync():
     assert outcomes(lambda fs: written(fs, data=b"abc", names=False)) == {(), (("f", b"abc"),)}
 
 
-def test_contents_need_the_file_synced():
+def test_file_contents_are_durable_only_after_a_file_sync():
     seen = outcomes(lambda fs: written(fs, data=b"abc", sync=False))
     assert seen == {(("f", b""),), (("f", b"abc"),), (("f", b"\0\0\0"),)}
 

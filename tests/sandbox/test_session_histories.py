@@ -125,7 +125,7 @@ async def with_moves(nodes, seed, steps, rng):
 @pytest.mark.parametrize(
     "seed", [1, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in range(2, 40))]
 )
-async def test_saves_forks_and_moves_change_nothing(tmp_path, seed):
+async def test_saving_forking_and_moving_preserve_session_state(tmp_path, seed):
     rng = random.Random(seed)
     steps = [f"k = {number}\n{rng.choice(STEPS)}" for number in range(1, 26)]
     async with Node(blob_dir=tmp_path / "one") as one, Node(blob_dir=tmp_path / "other") as other:

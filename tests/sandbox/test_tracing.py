@@ -86,7 +86,7 @@ async def test_spans_of_concurrent_host_functions_are_children_of_their_calls(sp
     assert "secret" not in "".join(each.to_json() for each in spans())
 
 
-def test_off_unless_it_was_set_up():
+def test_tracing_is_off_without_a_tracer_provider():
     script = (
         "import sys; from wetware.sandbox.tracing import traced_run\n"
         "with traced_run(None, {}) as traced: assert traced is None\n"
@@ -100,7 +100,7 @@ def test_off_unless_it_was_set_up():
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_on_another_node(self, spans):
+    async def test_run_on_another_node_is_traced(self, spans):
         async with Cluster() as cluster:
             there = (await cluster.client()).node
             result = await there.run("await price('tea')", capabilities={"price": lambda item: 2.5})

@@ -52,7 +52,7 @@ def test_partial_holder_is_asked_only_for_its_chunks():
     assert download.partial() == ["a"]
 
 
-def test_lying_holder_is_dropped_and_its_chunks_reassigned():
+def test_holder_that_sends_corrupt_chunks_is_dropped_and_its_chunks_reassigned():
     download = Download([SIZE] * 4, bytes(4))
     download.offer("liar", None)
     download.offer("honest", None)

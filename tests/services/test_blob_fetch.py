@@ -138,7 +138,7 @@ async def test_concurrent_fetches_share_one_transfer(blob, fetcher):
     "change",
     [lambda piece: piece[:-1], lambda piece: b"", lambda piece: b"x" + piece[1:], lambda piece: piece + b"x"],
 )
-async def test_lying_holder_is_dropped(blob, fetcher, change):
+async def test_holder_that_sends_corrupt_chunks_is_dropped(blob, fetcher, change):
     liar, honest = Kept(blob, change), Kept(blob)
     fetcher.peers = Others(liar, honest)
     await fetcher.fetch(blob.cid)
@@ -147,7 +147,7 @@ async def test_lying_holder_is_dropped(blob, fetcher, change):
     assert honest.bytes <= blob.manifest.size
 
 
-async def test_fetch_fails_when_all_holders_lie(blob, fetcher, tmp_path):
+async def test_fetch_fails_when_all_holders_send_corrupt_chunks(blob, fetcher, tmp_path):
     fetcher.peers = Others(Kept(blob, lambda piece: piece[:-1]), None, Nothing(blob))
     with pytest.raises(NoBlobError, match="sent corrupt data") as raised:
         await fetcher.fetch(blob.cid)

@@ -319,7 +319,7 @@ def test_generated_histories_keep_channel_invariants(seed):
 
 
 @pytest.mark.parametrize("capacity", [0, 1, 7])
-def test_values_arrive_in_order_despite_returns(capacity):
+def test_values_arrive_in_order_despite_redeliveries(capacity):
     """Uses one sender and one receiver."""
     rng = random.Random(capacity)
     channel = Channel(capacity, quota())

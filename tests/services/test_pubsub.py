@@ -139,7 +139,7 @@ async def test_stalled_subscriber_loses_messages_without_blocking_others(node):
         await ended(call)
 
 
-async def test_a_lost_client_leaves_nothing(node):
+async def test_disconnected_client_leaves_no_state(node):
     topic = (await node.router().join(name="news")).topic
     call = await subscribed(node, topic, Keeper())
     for connection in list(node.net.client.connections):
@@ -165,7 +165,7 @@ async def test_batched_messages_arrive_in_order(node):
     await ready(node, 0)
 
 
-async def test_slow_reader_is_told_the_number_lost(node):
+async def test_slow_reader_is_told_how_many_messages_it_lost(node):
     topic = await join(node.router(), "news")
     async with topic.subscribe(buffer=10) as messages:
         await topic.publish(b"0")

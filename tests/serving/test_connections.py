@@ -146,7 +146,7 @@ def test_silent_client_times_out_in_any_state(answers, at_once):
         assert talk.transport.end in ("closed", "aborted"), f"after {said[-40:]}"
 
 
-def test_trickled_head_gets_408():
+def test_slowly_sent_request_header_gets_408():
     talk = Talk()
     for _ in range(int(HEAD_SECONDS) + 2):
         talk.says(b"x" if talk.now else b"GET /")

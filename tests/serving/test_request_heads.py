@@ -11,7 +11,7 @@ def read(url=b"/", *headers, method="GET", version="1.1", hosts=(HOST,)):
     return read_head(method, url, version, [*hosts, *headers])
 
 
-def test_head_is_parsed():
+def test_request_line_and_headers_are_parsed():
     head = read(b"/caf%C3%A9?a=%20", (b"content-length", b"12"), (b"expect", b"100-Continue"))
     assert head == ("/café", b"/caf%C3%A9", b"a=%20", 12, False, True)
 
@@ -79,7 +79,7 @@ def test_http_10_needs_no_host_and_ignores_expect():
     assert not read(b"/", (b"expect", b"100-continue"), hosts=(), version="1.0")[-1]
 
 
-def test_oversized_head_gets_414_or_431():
+def test_oversized_request_line_or_headers_get_414_or_431():
     check_size(b"/", [(b"x", b"a" * (HEAD - 2))])
     for status, url, value in ((431, b"/", b"a" * (HEAD - 1)), (414, b"/" * HEAD, b"a")):
         with pytest.raises(RefusedError) as refused:

@@ -302,7 +302,7 @@ def test_compiler_message_is_one_line():
 
 
 @pytest.mark.parametrize("turns", [*range(0, 12, 2), 50])
-async def test_cancelling_at_any_moment_leaves_nothing(output, turns):
+async def test_cancelling_at_any_moment_leaves_no_resources_behind(output, turns):
     """This includes cancellation while the child is starting, both once and repeatedly."""
     processes = CompileProcesses()
     task = asyncio.create_task(run(output, "compute_forever", processes=processes))

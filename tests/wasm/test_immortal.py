@@ -17,7 +17,7 @@ def noted(objects, instructions):
     return MARK + struct.pack(f"<{len(numbers)}I", *numbers)
 
 
-def test_noted_objects_become_immortal():
+def test_recorded_objects_become_immortal():
     memory = bytearray(4096)
     counts = {64: 1, 128: 7, 192: IMMORTAL + 5, 256: 0, 320: 3}
     for place, count in counts.items():

@@ -56,7 +56,7 @@ def test_the_total_never_exceeds_the_limit(memories, tables, limit):
     assert budget.table_elements >= least
 
 
-def test_a_growing_table_gets_a_sixteenth():
+def test_growable_table_gets_a_sixteenth_of_the_memory_limit():
     budget = memory_budget([MemoryType(1)], [TableType("externref", 1)], 16 * MB)
     assert budget.table_elements == MB // ELEMENT_BYTES
     assert budget.memory_bytes == 15 * MB

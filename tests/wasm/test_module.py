@@ -88,19 +88,19 @@ def agrees(engine, binary):
 
 
 @pytest.mark.parametrize("name", build.names("c"))
-def test_c_programs_parse_as_in_the_engine(engine, c_program, name):
+def test_parser_agrees_with_wasmtime_on_c_programs(engine, c_program, name):
     info = agrees(engine, c_program(name).read_bytes())
     assert info.export("_start").type == FuncType()
 
 
 @pytest.mark.parametrize("name", build.names("wat"))
-def test_wat_programs_parse_as_in_the_engine(engine, wat_program, name):
+def test_parser_agrees_with_wasmtime_on_wat_programs(engine, wat_program, name):
     agrees(engine, wat(wat_program(name).read_text()))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["hello", "cat"])
-def test_go_programs_parse_as_in_the_engine(engine, go_program, name):
+def test_parser_agrees_with_wasmtime_on_go_programs(engine, go_program, name):
     agrees(engine, go_program(name).read_bytes())
 
 
@@ -296,13 +296,13 @@ def test_invalid_bytes_are_refused_with_a_reason(binary):
     assert ";" in text or ":" in text  # the problem and the remedy
 
 
-def test_errors_belong_to_the_right_families():
+def test_errors_derive_from_the_expected_base_classes():
     assert issubclass(ModuleTooLargeError, LimitError)
     for kind in (NotWasmError, TruncatedModuleError, MalformedModuleError):
         assert issubclass(kind, LocalError)
 
 
-def test_a_module_above_the_size_limit_is_refused_unread():
+def test_module_above_the_size_limit_is_refused_without_being_read():
     with pytest.raises(ModuleTooLargeError, match="9 bytes where 8 are allowed") as error:
         read_module(EMPTY + b"\xff", max_bytes=8)
     assert (error.value.limit, error.value.used, error.value.allowed) == ("module-bytes", 9, 8)

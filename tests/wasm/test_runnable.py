@@ -24,7 +24,7 @@ def problems(text):
 
 
 @pytest.mark.parametrize("name", build.names("wat"))
-def test_verdict_matches_the_engine(wat_program, name):
+def test_runnability_check_agrees_with_wasmtime(wat_program, name):
     binary = wasmtime.wat2wasm(wat_program(name).read_text())
     engine = wasmtime.Engine()
     module = wasmtime.Module(engine, binary)

@@ -38,7 +38,7 @@ def gone(pid):
 
 
 @pytest.mark.parametrize("turns", [*range(8), 30, 100])
-async def test_cancelling_at_any_moment_leaves_nothing(builder, turns):
+async def test_cancelling_at_any_moment_leaves_no_resources_behind(builder, turns):
     """This includes repeated cancellation while the child is starting."""
     folder = builder()
     task = asyncio.create_task(runner._run_builder(folder, folder / "out"))

@@ -17,7 +17,7 @@ def pipe():
         os.close(end)
 
 
-async def test_a_slow_reader_gets_everything(pipe):
+async def test_slow_reader_receives_all_output(pipe):
     output, content = SharedOutput(pipe[1]), b"a line\n" * 30_000
     output.put(self := object(), content)
     draining = asyncio.ensure_future(output.drain())

@@ -16,7 +16,7 @@ from wetware.wasm.thread_hop import (
 )
 
 
-def test_thresholds_are_proportional_to_a_hop():
+def test_thresholds_are_proportional_to_the_thread_switch_cost():
     quick, slow = Thresholds.of(MIN_HOP_NS), Thresholds.of(2 * MIN_HOP_NS)
     for name in Thresholds._fields:
         assert getattr(slow, name) == 2 * getattr(quick, name)
@@ -33,13 +33,13 @@ def test_outlier_samples_are_ignored(bad):
     assert hop_of([20_000] * 3 + bad + [20_000] * 2) == 20_000
 
 
-def test_hop_estimate_is_clamped():
+def test_thread_switch_estimate_is_clamped():
     assert hop_of([10**9] * SAMPLES) == MAX_HOP_NS
     assert hop_of([1] * SAMPLES) == MIN_HOP_NS
     assert hop_of([50_000]) == 50_000
 
 
-def test_hop_is_half_a_round_trip():
+def test_thread_switch_cost_is_half_a_round_trip():
     clock = itertools.count(0, 14_000)
     assert measured_hops(lambda: next(clock)) == [7_000] * SAMPLES
 

@@ -115,17 +115,17 @@ def check(seeds, parts=1):
     assert unrolled > len(seeds) / 2
 
 
-def test_generated_functions_compute_the_same():
+def test_generated_functions_give_the_same_results_after_unrolling():
     check(range(40))
 
 
 @pytest.mark.nightly
-def test_many_generated_functions_compute_the_same():
+def test_many_generated_functions_give_the_same_results_after_unrolling():
     check(range(40, 3_000))
 
 
 @pytest.mark.nightly
-def test_functions_of_hundreds_of_kilobytes_compute_the_same():
+def test_very_large_functions_give_the_same_results_after_unrolling():
     assert len(module(0, parts=300)) > FUNCTIONS * 100_000
     check(range(4), parts=300)
 

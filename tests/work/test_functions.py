@@ -110,7 +110,7 @@ async def rent():
 """
 
 
-async def test_reused_name_gets_new_keys_and_addresses_and_keeps_early_answers(node):
+async def test_reused_name_gets_new_idempotency_keys_and_addresses_and_keeps_early_answers(node):
     functions, paid = node.functions, {}
 
     class Bank:
@@ -142,7 +142,7 @@ async def decide():
 """
 
 
-async def test_approve_is_true_only_for_the_yes_of_the_person(node):
+async def test_approval_is_true_only_if_the_person_answers_yes(node):
     functions = node.functions
     questions = FunctionQuestions(lambda: Store(node.guests.store.service.own("")))
     await functions.start(APPROVALS, name="f")
@@ -207,7 +207,7 @@ async def reserve():
 """
 
 
-async def test_turn_that_cannot_be_saved_runs_once_and_cancel_runs_finally(node, monkeypatch):
+async def test_unsavable_turn_runs_once_and_cancellation_runs_its_finally_block(node, monkeypatch):
     async def full(*_arguments):
         raise LimitError("the disk is nearly full")
 
@@ -225,7 +225,7 @@ async def test_turn_that_cannot_be_saved_runs_once_and_cancel_runs_finally(node,
     assert result.attempts[-1].error.startswith("killed")
 
 
-async def test_refused_function_says_why_and_can_be_cancelled(node):
+async def test_refused_function_reports_the_reason_and_can_be_cancelled(node):
     await node.functions.start("def f(): pass", name="f", dirs={"/data": "missing"})
     state = await _state(node.functions, "f", lambda state: state.stays)
     assert (state.state, "missing" in state.stays[0]) == ("waiting", True)

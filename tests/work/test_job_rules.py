@@ -109,7 +109,7 @@ async def states(jobs):
     return {state.key: state.state async for state in jobs.states()}
 
 
-def test_default_limits_shrink_to_the_policy_and_explicit_ones_are_refused():
+def test_default_limits_are_lowered_to_the_policy_and_higher_explicit_limits_are_refused():
     allowed = Limits(memory="128MiB", deadline=20, output=1000)
     assert fitted_limits(Limits(), allowed) == allowed
     with pytest.raises(RefusedError, match="deadline"):
@@ -148,7 +148,7 @@ async def test_lack_of_capacity_causes_no_writes_and_does_not_count_as_an_attemp
 
 
 @simulated
-async def test_denied_account_is_left_to_other_nodes(world):
+async def test_jobs_of_a_denied_account_are_left_to_other_nodes(world):
     jobs = world.queue()
     world.node().admission.denied.add("ada")
     await jobs.use("1")
@@ -162,7 +162,7 @@ async def test_denied_account_is_left_to_other_nodes(world):
 
 
 @simulated
-async def test_bad_records_fail_alone(world):
+async def test_invalid_record_does_not_affect_other_jobs(world):
     jobs = world.queue()
     await jobs.use("1")
     await jobs.add({"slow": 5})
@@ -202,7 +202,7 @@ async def test_result_has_files_and_attempts_and_retry_keeps_the_priority(world)
 
 
 @simulated
-async def test_cancel_stops_a_job_and_drain_lets_one_finish(world):
+async def test_cancel_stops_a_job_and_draining_lets_a_running_job_finish(world):
     jobs = world.queue()
     node = world.node()
     await jobs.use("1")
@@ -227,7 +227,7 @@ async def test_sleeping_jobs_do_not_block_another_account(world):
 
 
 @simulated
-async def test_declarations_are_idempotent_and_apply_to_what_exists(world):
+async def test_use_and_schedule_are_idempotent_and_apply_to_existing_jobs(world):
     jobs = world.queue()
     world.node()
     for _ in range(10):

@@ -83,7 +83,7 @@ async def test_program_file_gets_the_item_as_arguments(jobs, tmp_path):
     assert "arguments" in str(found["c"].reason)
 
 
-async def test_large_items_and_values_are_blobs(jobs):
+async def test_large_items_and_values_are_stored_as_blobs(jobs):
     await jobs.use("item * 2", max_attempts=2)
     await jobs.add({"large": "ab" * 200_000, "small": "ab"})
     found = await all_of(jobs.results())
@@ -132,7 +132,7 @@ async def test_arguments_that_cannot_be_stored_are_rejected(jobs, tmp_path):
         await jobs.add({"a": "x" * 20_000_000})
 
 
-async def test_a_job_has_its_own_files_and_returns_large_ones(jobs):
+async def test_job_receives_its_own_files_and_can_return_large_files(jobs):
     await jobs.use(
         "open('out', 'w').write(open('shared').read() + open('own').read() * item)", files={"shared": "s"}
     )
@@ -140,7 +140,7 @@ async def test_a_job_has_its_own_files_and_returns_large_ones(jobs):
     assert (await all_of(jobs.results()))["a"].files["out"] == b"s" + b"x" * 400_000
 
 
-async def test_add_that_fills_the_store_says_how_many_jobs_were_added(jobs, monkeypatch):
+async def test_error_from_filling_the_store_reports_how_many_jobs_were_added(jobs, monkeypatch):
     add_batch, batches = type(jobs)._add, []
 
     async def only_one_batch(self, contents):

@@ -72,7 +72,7 @@ async def test_submitting_calls_warn_if_the_node_would_refuse(cluster, caplog):
     assert not any("has to wait" in each for each in caplog.messages)
 
 
-async def test_refused_replica_is_never_claimed_and_ready_says_why(cluster, monkeypatch):
+async def test_refused_replica_is_never_claimed_and_ready_reports_the_reason(cluster, monkeypatch):
     monkeypatch.setattr("wetware.work.services.REFUSAL_TIMEOUT_SECONDS", 0.0)
     service = await cluster[1].service("s")
     await service.run(SLEEP, limits={"memory": "1GiB"})

@@ -24,7 +24,7 @@ def keys(choices):
     return [choice.place.key for choice in choices]
 
 
-def test_only_due_unheld_tasks_of_known_queues_are_chosen():
+def test_only_due_and_unclaimed_tasks_of_known_queues_are_chosen():
     jobs = Schedule()
     jobs.put(job("no program"), Job(), 1)
     assert jobs.next(0, 9, first) == []
@@ -40,7 +40,7 @@ def test_only_due_unheld_tasks_of_known_queues_are_chosen():
     assert (choice.place.key, choice.holder) == ("held", 7)
 
 
-def test_task_without_attempts_left_is_chosen_to_be_failed():
+def test_task_with_no_attempts_left_is_chosen_so_that_it_can_be_marked_failed():
     jobs = Schedule()
     jobs.use(job("").queue, Bounds(tries=2))
     jobs.put(job("a"), Job(begun=1), 1)
@@ -100,7 +100,7 @@ def test_a_raised_rate_applies_at_once():
     assert keys(jobs.next(0.02, 9, first)) == ["a"]
 
 
-def test_task_is_not_chosen_again_until_it_is_given_back_or_changes():
+def test_task_is_not_chosen_again_until_it_is_released_or_changes():
     jobs = schedule(job("a"), job("b"))
     (choice,) = jobs.next(0, 1, first)
     assert keys(jobs.next(0, 9, first)) == ["b"]
@@ -165,7 +165,7 @@ def test_rate_limit_spaces_the_starts():
     assert 104.3 < now < 104.6
 
 
-def test_node_that_is_ahead_delays_its_claims():
+def test_node_with_more_replicas_than_its_peers_delays_its_claims():
     """A node with one replica yields the others to a node that has none, but never claims any."""
     copies = schedule(*(job(str(number)) for number in range(4)), spread_delay=0.5)
     copies.me = 7

@@ -21,7 +21,7 @@ def taken(times, until):
     return found
 
 
-def test_each_run_time_adds_one_job():
+def test_each_scheduled_time_adds_one_job():
     times = begin(Times(every=300.0, item="x"), at("2026-01-01T00:00:01Z"))
     assert taken(times, "2026-01-01T00:11Z") == [("2026-01-01T00:05:01Z", "x"), ("2026-01-01T00:10:01Z", "x")]
     times = begin(Times(cron="30 3 * * mon"), at("2026-01-01T00:00Z"))
@@ -32,7 +32,7 @@ def test_each_run_time_adds_one_job():
 
 
 @pytest.mark.parametrize("times", [Times(every=60.0), Times(cron="* * * * *")])
-def test_only_the_last_missed_run_time_adds_a_job(times):
+def test_only_the_last_missed_scheduled_time_adds_a_job(times):
     times = begin(times, at("2026-01-01T00:00Z"))
     label, _, times = times.take(at("2026-03-01T12:00:30Z"))
     assert (label, times.due) == ("2026-03-01T12:00:00Z", at("2026-03-01T12:01Z"))
@@ -54,7 +54,7 @@ def test_cron_fires_once_across_daylight_saving_changes(line):
     assert in_the_repeated_hour.due == at("2026-10-26T01:30Z")
 
 
-def test_aliases_and_weekend_ranges_become_standard_lines():
+def test_aliases_and_weekend_ranges_become_standard_cron_expressions():
     lines = [standard_cron(each) for each in ("@Daily", "0 9 * * sat-sun", "0 9 * * sun-sun")]
     assert lines == ["0 0 * * *", "0 9 * * sat-7", "0 9 * * sun-sun"]
 

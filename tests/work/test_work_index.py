@@ -109,7 +109,7 @@ def test_queue_that_stalls_without_a_reason_is_reported(records):
     assert (list(records.problems(NOW + 800)), list(records.problems(NOW + 1000))) == ([], ["blocked"])
 
 
-def test_crash_loop_lasts_while_the_replica_is_briefly_ready(records):
+def test_crash_loop_is_still_reported_while_the_replica_is_briefly_ready(records):
     records.put("api/service", Service())
     for exits in range(3):
         records.put("api/copy/0", Copy(holder=7, ends=exits))
@@ -146,7 +146,7 @@ def test_approval_is_open_until_it_has_an_answer(records):
 
 
 @pytest.mark.parametrize("schedule", [Times(every=60, due=NOW), Times(cron="* * * * *", due=NOW)])
-def test_schedule_counts_the_times_that_got_no_job(records, schedule):
+def test_schedule_counts_its_missed_runs(records, schedule):
     records.put("q/every/s", schedule)
     assert "overdue_schedule" in records.problems(NOW + 100)
     for now, missed in ((NOW + 1, 0), (NOW + 200, 2)):
@@ -200,7 +200,7 @@ ODD = [
 
 
 @pytest.mark.parametrize("value", ODD)
-def test_damaged_records_break_no_report(records, value):
+def test_damaged_records_do_not_break_reports(records, value):
     records.put("q/done/a", FAILED, account="bob")
     for kind in ("use", "job/a", "runs/b", "done/b", "every/s", "waiting/n/1", "service", "copy/0", "copy/x"):
         records.put(f"q/{kind}", value)

@@ -72,7 +72,7 @@ await functions.start("double", 21, name=item), refused
 """
 
 
-async def test_job_uses_durable_capabilities_and_no_more(node):
+async def test_job_can_use_only_the_durable_capabilities_it_was_granted(node):
     first, later = await node.jobs("first"), await node.jobs("later")
     state, config = node.store.narrowed("app/").narrowed("a/"), node.store.narrowed(read_only=True)
     source = "async def double(n): return 2 * n, (await state.get('seen'))['value']"

@@ -36,7 +36,7 @@ def test_arguments_unknown_to_older_nodes_mark_the_record():
     assert Use("item", named=True).kind == PROGRAM
 
 
-def test_keys_are_parsed_into_places():
+def test_record_keys_are_parsed_into_queue_kind_and_name():
     place = Place("work/ada/mail/", JOB, "a/b")
     assert Place.of("work/ada/mail/job/a/b") == place
     assert (str(place), place.account) == ("work/ada/mail/job/a/b", "ada")
@@ -64,7 +64,7 @@ def test_format_4_can_list_a_marked_function_but_never_starts_it(holder):
     assert Function.read(function.content()) == function
 
 
-def test_only_questions_to_people_that_differ_from_the_published_ones_have_changed():
+def test_only_modified_questions_to_people_are_reported_as_changed():
     asks = {"1": ("ada", "pay 1?"), "2": ("ada", "pay 2?"), "3": ("", "at 9:00"), "4": ("", "ok?")}
     function = Function(runtime=RUNTIME).with_report(Report(asks), 0.0)
     for record in (function, function.with_report(Report(), 0.0), function.suspended(Report(), 0.0, 0)):

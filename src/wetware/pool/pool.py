@@ -9,7 +9,7 @@ Invariants:
 1. By default a run is started at most once, because it may have side effects. Retries require `max_attempts`
    (test_possibly_started_run_is_retried_only_with_max_attempts).
 2. A run belongs to the task that submitted it: cancelling that task ends the run on any node
-   (test_cancelled_runs_leave_nothing).
+   (test_cancelled_runs_leave_no_processes_or_state).
 3. All scheduling decisions are made in `core/dispatch.py`.
 
 The named tests are in `tests/pool/test_pool.py`.

@@ -6,7 +6,7 @@ Invariants:
    old process (transcript pid-wrap).
 2. An entry stays valid after its process has left the table. It retains the pid, exit reason and usage
    statistics, but no references to other entries. A late wait, monitor or link is therefore answered
-   immediately (late-answers, test_an_ended_process_keeps_no_other_alive).
+   immediately (late-answers, test_ended_process_holds_no_references_to_other_processes).
 3. Only the table modifies an entry, except for `what` and the usage statistics, which the executor sets.
 4. Collections that most processes never need are None until first used, to save memory.
 5. All collections preserve insertion order, so the same stimuli always produce the same instructions.

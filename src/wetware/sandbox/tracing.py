@@ -3,7 +3,7 @@
 Invariants:
 
 1. Unless the program has set up a tracer provider, nothing is imported or wrapped
-   (test_off_unless_it_was_set_up).
+   (test_tracing_is_off_without_a_tracer_provider).
 2. Capabilities are wrapped where they are granted, so their calls are traced from whichever node they come.
 3. Spans name the method that was called, and the host of a request. They never contain arguments, paths,
    results or the messages of exceptions.

@@ -7,7 +7,7 @@ Invariants:
 2. `match` selects the nodes with a key or key prefix. `from` starts at the first key that is not below the
    value (if reversed: not above it, including keys with that prefix). `to` ends after the last key that
    matches or precedes it. Both ends are inclusive, and include all nodes with equal keys
-   (test_from_and_to_select_inclusive_ranges).
+   (test_range_bounds_are_inclusive).
 3. `to` must use the same index as the selector (test_range_end_on_another_index_is_rejected).
 4. `limit` counts nodes per query and must be positive. All constraints apply together
    (test_smallest_limit_applies_and_limits_are_reusable).
