@@ -1,20 +1,22 @@
-"""Which modules are compiled to native code, and how: `python compiled_modules.py build/compiled`.
+"""List the modules to compile to native code, and build them: `python compiled_modules.py build/compiled`.
 
-mypyc makes extension modules of the same typed files that run as Python elsewhere. An extension module stands
-beside its source, and Python imports it first; where there is none, the source runs.
+mypyc builds extension modules from the same typed files that otherwise run as Python. Python prefers an
+extension module to the source next to it, and runs the source if there is none.
 
-Rules that hold here:
+Rules:
 
-1. A module is in the list where a profile names it. `tests/test_compiled.py` says what a module must be like.
-2. Not in the list: what users and generated modules derive from, unless it is marked for that
-   (`base/native.py`); modules of records alone; I/O, whose time is not that of the interpreter.
-3. Modules that call each other are one group, so that these are calls of C. Those of Raft and the store call
-   no others, and are a group of their own: two C files are compiled side by side, and in less time than one.
-4. mypyc believes what mypy does: an attribute that was compared with None is taken for that later in the
-   function, also after a call that has changed it. Read it into a variable, or ask in another function.
+1. A module is listed only if profiling shows that it matters. `tests/test_compiled.py` checks the
+   requirements for listed modules.
+2. Not listed: base classes of user or generated code, unless they are marked for that (`base/native.py`);
+   modules that only define records; and I/O, whose time is not spent in the interpreter.
+3. Modules that call each other form one group, so that their calls are C calls. The Raft and key-value store
+   modules call no others and form a second group, because two C files compile in parallel and faster than
+   one.
+4. mypyc trusts mypy's narrowing: after an attribute is compared with None, it keeps the narrowed type for the
+   rest of the function, even if a call changes it. Read it into a variable, or test it in another function.
 5. Nothing is written into `src/`.
-6. mypyc knows no weak references to native classes. Those that declare an attribute `_weakrefs` get them
-   (`_add_weak_references`).
+6. mypyc does not support weak references to native classes. `_add_weak_references` enables them for classes
+   that declare an attribute `_weakrefs`.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ ROOT = Path(__file__).resolve().parent
 SOURCES = ROOT / "src"
 
 GROUP = "wetware._compiled"
-"""The extension module that holds the code; those of the list refer to it, or to the same with `_raft`."""
+"""The extension module that holds the code. Listed modules refer to it, or to its `_raft` counterpart."""
 
 MODULES = (
     # messages and calls
@@ -112,7 +114,7 @@ MODULES = (
     "services/pubsub/core/subscriber_queue.py",
     "services/pubsub/core/topics.py",
     "services/pubsub/packed_messages.py",
-    # requests and answers of programs that serve
+    # requests and responses of web applications
     "serving/connection.py",
     "serving/core/answer.py",
     "serving/core/dispatcher.py",
@@ -122,7 +124,7 @@ MODULES = (
 
 
 _FLAGS = ("-fvisibility=hidden", "-fno-semantic-interposition", "-fno-plt", "-include", "c/errors.h")
-"""With these, functions of the group call each other directly, not through a table of the dynamic linker."""
+"""These flags make calls within a group direct, bypassing the dynamic linker's table."""
 
 _ERRORS = """struct _object;
 #define Object struct _object
@@ -134,16 +136,16 @@ COLD CPy_AttributeError(const char *, const char *, const char *, const char *, 
 #undef COLD
 #undef Object
 """
-"""Code that leads to these functions stands apart, so that the rest takes less of the processor's caches."""
+"""Code that leads to these functions is placed separately, so the hot code uses less CPU cache."""
 
 
 def _add_weak_references(folder: Path) -> None:
-    """Have Python keep weak references in the attribute `_weakrefs` of native classes, as `__weakref__` does.
+    """Make native classes store weak references in their `_weakrefs` attribute, like `__weakref__`.
 
-    Raises `SystemExit` where the C code is not the expected one: the modules then stay Python.
+    Raises `SystemExit` if the generated C code has an unexpected form; the modules are then not compiled.
     """
     field = "__weakrefs"
-    # Python owns the list: the collector does not visit it, and only an object that is freed ends it
+    # Python owns the list, so the garbage collector must not visit it, and only deallocation clears it.
     ends = f"if (self->{field} && Py_REFCNT(self) == 0) PyObject_ClearWeakRefs((PyObject *)self);"
     header = "".join(file.read_text() for file in folder.rglob("*.h"))
     structs = re.findall(r"typedef struct \{([^}]*)\} (\w+);", header)
@@ -166,10 +168,10 @@ def _add_weak_references(folder: Path) -> None:
 
 
 def build(target: Path, *, optimization: str = "2") -> list[Path]:
-    """Copy the package into the directory `target`, with its compiled modules; the files of those.
+    """Copy the package into `target`, compile its modules, and return the compiled files.
 
-    Needs mypy, setuptools and a C compiler with Python's headers. Raises whatever goes wrong with them,
-    `SystemExit` included.
+    Needs mypy, setuptools, a C compiler and the Python headers. Their errors propagate, including
+    `SystemExit`.
     """
     target = target.resolve()
     package = target / "wetware"
@@ -177,7 +179,7 @@ def build(target: Path, *, optimization: str = "2") -> list[Path]:
     ignored = shutil.ignore_patterns("__pycache__", "*.so")
     shutil.copytree(SOURCES / "wetware", package, ignore=ignored)
     before = Path.cwd()
-    os.chdir(target)  # mypyc names the modules by their paths from here
+    os.chdir(target)  # mypyc derives module names from relative paths
     try:
         from mypyc.build import mypycify
         from setuptools import Distribution

@@ -1,10 +1,10 @@
-"""Puts what takes a while to make into wheels: the interpreter for Python programs, and compiled modules.
+"""Add the slow-to-build parts to wheels: the interpreter for Python guests, and compiled modules.
 
-Without the interpreter, which `WETWARE_INTERPRETER=0` leaves out, it is built at the first run of a Python
-program; so nothing that goes wrong with it fails an installation.
+`WETWARE_INTERPRETER=0` omits the interpreter. It is then built when a Python program first runs, so a failure
+to build it here never fails an installation.
 
-Modules run as Python unless `WETWARE_COMPILED=1` asks for native code, as `make.py wheel` does for releases:
-to compile them takes minutes. What was asked for and cannot be made fails the build.
+Modules run as Python unless `WETWARE_COMPILED=1` requests native code, as `make.py wheel` does for releases.
+Compiling takes minutes. If it was requested and fails, the build fails.
 """
 
 from __future__ import annotations
@@ -26,22 +26,22 @@ MACHINES = ("x86_64", "aarch64")
 
 
 def has_tools() -> bool:
-    """Whether what both are made with can be installed as it is."""
+    """Return whether the build tools for both are available prebuilt for this platform."""
     return platform.libc_ver()[0] == "glibc" and platform.machine() in MACHINES
 
 
 def makes_interpreter() -> bool:
-    """Whether the interpreter is to be built."""
+    """Return whether to build the interpreter."""
     return has_tools() and os.environ.get("WETWARE_INTERPRETER") != "0"
 
 
 def makes_compiled() -> bool:
-    """Whether modules are to be compiled, which takes a C compiler and Python's headers."""
+    """Return whether to compile modules, which needs a C compiler and the Python headers."""
     return os.environ.get("WETWARE_COMPILED") == "1"
 
 
 def say(line: str) -> None:
-    """Tell whoever waits: on the terminal, since pip keeps to itself what is printed here."""
+    """Print a progress message to the terminal, because pip hides a build hook's output."""
     print(f"wetware: {line}", flush=True)
     with contextlib.suppress(OSError), open("/dev/tty", "w", encoding="utf-8") as terminal:  # noqa: PTH123
         if not os.isatty(1):
@@ -49,10 +49,10 @@ def say(line: str) -> None:
 
 
 class CustomBuildHook(BuildHookInterface[Any]):
-    """Hatchling's way to add files to a wheel."""
+    """The Hatchling hook that adds files to a wheel."""
 
     def dependencies(self) -> list[str]:
-        """What making them takes."""
+        """Return the additional build requirements."""
         project = self.build_config.builder.metadata.core
         extras = project.optional_dependencies
         needed: list[str] = []
@@ -64,7 +64,7 @@ class CustomBuildHook(BuildHookInterface[Any]):
         return needed
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        """Add them to a wheel that is not an editable one."""
+        """Build the files and add them to the wheel, unless it is editable."""
         if version == "editable":
             return
         self._scratch = tempfile.TemporaryDirectory()
@@ -89,13 +89,13 @@ class CustomBuildHook(BuildHookInterface[Any]):
         for file in files:
             build_data["force_include"][str(file)] = str(PACKAGED.relative_to(SOURCES) / file.name)
         build_data["pure_python"] = False
-        # native code of WebAssembly needs no library of the system
+        # Native code compiled from WebAssembly needs no system library.
         build_data["tag"] = f"py3-none-manylinux_2_17_{platform.machine()}"
 
     def _add_compiled(self, scratch: Path, build_data: dict[str, Any]) -> None:
         say("compiling modules, which takes some minutes")
         target = scratch / "compiled"
-        # a process of its own: the compilers end the one that they run in when something is wrong
+        # Use a subprocess, because the compilers exit their process on errors.
         command = [sys.executable, str(ROOT / "compiled_modules.py"), str(target)]
         made = subprocess.run(command, capture_output=True, text=True, check=False)
         if made.returncode:
@@ -107,9 +107,9 @@ class CustomBuildHook(BuildHookInterface[Any]):
             build_data["force_include"][str(file)] = str(file.relative_to(target))
         build_data["pure_python"] = False
         build_data.pop("tag", None)
-        build_data["infer_tag"] = True  # this Python's and this platform's
+        build_data["infer_tag"] = True  # tag the wheel for this Python version and platform
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:  # noqa: ARG002 - hatchling's
-        """Remove what was made for the wheel."""
+        """Remove the temporary build files."""
         if hasattr(self, "_scratch"):
             self._scratch.cleanup()

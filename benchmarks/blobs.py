@@ -1,11 +1,10 @@
-"""Blobs between two nodes, beside a plain copy over TLS of the same bytes.
+"""Benchmark blob transfer between two nodes against a plain copy over TLS.
 
     python benchmarks/blobs.py [PART …] [--json FILE] [--quick]
 
-Both ends of both are processes of their own, on loopback, and take turns, round by round; the ratio is the
-median of the rounds' ratios. The plain copy is asyncio's streams with `ssl`: it reads the file, sends it and
-writes it, and checks nothing. `put` is a program that sends a file to a node,
-`small` a directory of small files.
+All endpoints are separate processes on loopback. The two methods alternate, and the ratio is the median of
+the per-round ratios. The plain copy uses asyncio streams with `ssl` to read, send and write the file, without
+verification. `put` measures a client that uploads a file to a node, and `small` a directory of small files.
 """
 
 import asyncio
@@ -36,7 +35,7 @@ CHUNK = 256 << 10
 
 
 class Sizes:
-    """How much is measured."""
+    """The workload sizes."""
 
     rounds = 5
     large = 512 << 20
@@ -73,7 +72,7 @@ async def serve(folder, path):
 
 
 async def receive(folder, port, target):
-    """Copy the file at each line of stdin; tell the seconds."""
+    """Copy the file once for each line on stdin, and print the seconds taken."""
     context = contexts(Path(folder))[1]
     print('{"event": "up"}', flush=True)
     while await asyncio.to_thread(sys.stdin.readline):
@@ -88,7 +87,7 @@ async def receive(folder, port, target):
 
 
 class Copier(Spawned):
-    """This file, as one end of the plain copy."""
+    """This script, run as one end of the plain copy."""
 
     def __init__(self, *words):
         super().__init__([sys.executable, __file__, "--as", *map(str, words)], dict(os.environ))

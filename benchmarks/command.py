@@ -1,7 +1,7 @@
-"""How long `ww` takes from the shell's point of view, and where the time goes.
+"""Measure how long `ww` commands take from the shell, and where the time goes.
 
-Whole commands, started one after the other, each kind in turn so that a busy machine disturbs all alike;
-medians. The processor time stands beside the wall-clock time: on a busy machine it is the one to compare.
+Commands run sequentially and alternate, so that background load affects all equally. Figures are medians. CPU
+time is shown next to wall-clock time, and is the better measure on a busy machine.
 """
 
 import json
@@ -48,7 +48,7 @@ def measure(command, environment):
 
 
 def imports(command, environment):
-    """Milliseconds of importing by package, as Python itself counts them (which takes time of its own)."""
+    """Return the import time per package in milliseconds, as Python reports it (which adds overhead)."""
     done = subprocess.run(
         [command[0], "-X", "importtime", *command[1:]],
         env=environment,
@@ -65,7 +65,7 @@ def imports(command, environment):
 
 
 def phases(program, environment):
-    """Milliseconds inside `ww run`, from its own summary."""
+    """Return the milliseconds of each phase of `ww run`, from its own summary."""
     with tempfile.TemporaryDirectory() as scratch:
         summary = Path(scratch) / "summary.json"
         command = [sys.executable, "-c", START, "run", "--json-file", str(summary), str(program)]

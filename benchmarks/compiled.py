@@ -1,11 +1,11 @@
-"""What compiling brings: processor time as Python, and compiled as an installed wheel has it, by turns.
+"""Compare the CPU time of the interpreted package with that of the compiled one, as in a release wheel.
 
     python benchmarks/compiled.py [PART …] [--json FILE] [--quick]
 
-Processor time, unlike a rate, hardly depends on what else the machine does. It is that of all processes that
-take part: of a call both ends, of a remote spawn the client and its node, of a put the three members. It is
-measured in short rounds, of which the quickest counts: nothing came between. go-capnp stands beside calls,
-and etcd beside puts, where they are installed.
+Unlike throughput, CPU time hardly depends on background load. It includes all participating processes: both
+ends of a call, the client and the node of a remote spawn, and the three members of a put. The fastest of
+several short rounds counts, because it had the least interference. If they are installed, go-capnp is the
+baseline for calls and etcd for puts.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ SIDES = {"Python": ROOT / "src", "compiled": COMPILED}
 
 
 async def quickest(rounds, count, pids, work):
-    """Microseconds of these processes for one of `count` pieces of work."""
+    """Return the CPU microseconds that these processes use per operation, in the fastest round."""
     found = []
     for _ in range(rounds):
         before = processor_time(pids)
@@ -40,7 +40,7 @@ async def quickest(rounds, count, pids, work):
     return min(found)
 
 
-# --- the sides: each runs in a process of its own, with the package to be measured
+# --- the workloads: each runs in a separate process, with the package under test
 
 
 def calls():
@@ -136,7 +136,7 @@ async def puts():
 
 
 def go():
-    """go-capnp at both ends."""
+    """Measure go-capnp at both ends."""
     client = go_client()
     if client is None:
         return {}
@@ -154,7 +154,7 @@ def go():
                 _, _, usage = os.wait4(caller.pid, 0)
                 caller.returncode = 0
                 used = processor_time([server.pid]) - used + usage.ru_utime + usage.ru_stime
-                took.append(used / rate * 1e6)  # it calls for a second
+                took.append(used / rate * 1e6)  # it makes calls for one second
             found[what] = min(took)
         server.kill()
         server.wait()
@@ -162,7 +162,7 @@ def go():
 
 
 def etcd():
-    """Three members of etcd."""
+    """Measure a three-member etcd cluster."""
     import raft
 
     client = go_client()
@@ -196,7 +196,7 @@ PARTS = {"calls": calls, "spawn": spawn, "remote": remote, "puts": puts}
 
 
 def measured(part, package):
-    """What a part finds with a package."""
+    """Run one part with the given package, and return its results."""
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     command = [sys.executable, __file__, "--side", part]
     done = subprocess.run(

@@ -1,4 +1,4 @@
-"""The part `compiling` of `engine.py`: from a program's bytes to native code, beside plain wasmtime."""
+"""The `compiling` part of `engine.py`: compilation to native code, compared with plain wasmtime."""
 
 import resource
 import time
@@ -9,7 +9,7 @@ from wetware import Node
 
 
 def processors():
-    """Seconds of processor time of this process and of those that it has waited for."""
+    """Return the CPU seconds of this process and of its reaped children."""
     children = resource.getrusage(resource.RUSAGE_CHILDREN)
     return time.process_time() + children.ru_utime + children.ru_stime
 
@@ -21,7 +21,7 @@ def plain(wasm):
 
 
 async def part_compiling(report, quick):
-    """A program in Go, with a process for the compiler, which starts and ends with the node."""
+    """Compile a Go program, in a compiler process that starts and ends with the node."""
     wasm = build.go_program("hello").read_bytes()
     took = {}
 

@@ -1,4 +1,4 @@
-"""The part `components` of `engine.py`: what components and Python programs do, by processor time."""
+"""The `components` part of `engine.py`: the CPU time of components and Python programs."""
 
 import tempfile
 import time
@@ -19,7 +19,7 @@ def enum(names):
     return "(enum " + " ".join(f'"{name}"' for name in names.split()) + ")"
 
 
-# asks for the type, size and times of a file so many times; laid out as wit-component does
+# Repeatedly queries a file's type, size and times. The layout matches wit-component's output.
 STAT = f"""(component
   (import "wasi:clocks/wall-clock@0.2.0" (instance $clock
     (type $d (record (field "seconds" u64) (field "nanoseconds" u32))) (export "datetime" (type (eq $d)))))
@@ -104,7 +104,7 @@ int main(int argc, char **argv) {
 
 
 def plain_stat(source, folder):
-    """Processor time of the component in wasmtime itself."""
+    """Return the component's CPU time in plain wasmtime."""
     from wasmtime import Engine, Store, WasiConfig
     from wasmtime.component import Component, Linker
 
@@ -128,7 +128,7 @@ def plain_stat(source, folder):
 
 
 async def part_components(report, quick):
-    """What a component, and a Python program, do with files: without either one's start."""
+    """Measure file operations in a component and in a Python program, excluding start-up."""
     repeat = 3 if quick else 7
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "file").write_bytes(b"x")
@@ -155,7 +155,7 @@ async def part_components(report, quick):
             python = await node.load(script)
 
             async def between(program, few, many, *what):
-                """What so many more take, at best: other work on the machine only adds to it."""
+                """Return the best-case time of the additional operations, without background load."""
                 took = [
                     [await run(program, *what, str(count)) for count in (few, many)] for _ in range(repeat)
                 ]

@@ -1,11 +1,11 @@
-"""Python programs that compute (`programs/everyday.py`): here, with Pyodide and pyeryx, and native.
+"""Benchmark CPU-bound Python (`programs/everyday.py`) in wetware, Pyodide, pyeryx and native CPython.
 
-All take turns in one run, and each figure is the processor time beside that of the native CPython that the
-environment variable WW_NATIVE_PYTHON names, else this one. One that was built without optimisations takes 1.5
-times as long, which flatters all others.
+All alternate within one run. Each figure is CPU time relative to the native CPython that WW_NATIVE_PYTHON
+names, or to this one by default. A CPython built without optimisations is 1.5 times slower, which flatters
+all the others.
 
-Pyodide is compared where `npm install --prefix build/bench pyodide` has put it, and node is installed; pyeryx
-where the native CPython has it, or the one that the environment variable ERYX_PYTHON names.
+Pyodide is included if node is installed and `npm install --prefix build/bench pyodide` was run. pyeryx is
+included if the native CPython has it, or the Python that ERYX_PYTHON names.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ EVERYDAY = PROGRAMS / "everyday.py"
 SOURCE = EVERYDAY.read_text(encoding="utf-8")
 SIZES = runpy.run_path(str(EVERYDAY))["SIZES"]
 LEAST = 2
-"""The size of a run that does next to nothing, whose time is taken off."""
+"""The size of a nearly empty run, whose time is subtracted."""
 LIMITS = wetware.Limits(memory="512MiB")
 GOALS = {"a run": "<= 3.3", "a run, ww start": "<= 3.3", "an isolated run": "<= 2.8"}
 NATIVE = f"""
@@ -50,7 +50,7 @@ for line in sys.stdin:
 
 
 class Peer:
-    """A program that stays, and runs what it is asked to, line by line."""
+    """A long-lived subprocess that runs one request per input line."""
 
     def __init__(self, *command):
         self.process = subprocess.Popen(
@@ -75,7 +75,7 @@ class Peer:
 
 
 def peers(python):
-    """The programs to compare with, as far as they are installed."""
+    """Return the baselines that are installed."""
     found = {"native": Peer(python, "-I", "-c", NATIVE)}
     node, pyodide = shutil.which("node"), BUILT / "node_modules" / "pyodide"
     if node and pyodide.is_dir():
@@ -114,7 +114,7 @@ async def measure(report, names, python, rounds):
         contextlib.AsyncExitStack() as stack,
         node.interpreter(limits=LIMITS) as session,
     ):
-        await started.prepare()  # as a node that has run Python before
+        await started.prepare()  # like a node that has already run Python
         await node.run("", isolation="process")
         await asyncio.gather(*node._running[3].worker_codes._later.values())  # likewise
         isolated = await stack.enter_async_context(node.interpreter(limits=LIMITS, isolation="process"))

@@ -1,13 +1,13 @@
-"""The crawler with 1, 2 and 4 workers, beside ordinary asyncio programs with the same manners.
+"""Benchmark the crawler with 1, 2 and 4 workers against equally polite asyncio programs.
 
     python benchmarks/crawl.py [--json FILE] [--quick]
 
-All crawl the same site, by turns: one request to a host at a time, 12 pages under way in each worker or
-program, links and robots.txt read by the same code, results in a database of the same tables. The programs
-(`plain_crawler.py`) differ in their HTTP: httpcore is Python, aiohttp mostly C, and left out where it is not
-installed. Two nodes run the workers, each `ww start`. Pages per second are those between the first request
-and the last one, as the site sees them; processor time is that of the program, or of both nodes. On a busy
-machine, the latter says more.
+All crawl the same site in turn, with one request per host at a time, 12 pages in flight per worker or
+program, the same code for links and robots.txt, and the same database tables. The baselines
+(`plain_crawler.py`) differ in their HTTP client: httpcore is pure Python, and aiohttp (skipped if it is not
+installed) is mostly C. Two `ww start` nodes run the workers. The site measures pages per second between the
+first and the last request. CPU time is that of the program or of both nodes, and is the better measure on a
+busy machine.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ PROGRAMS = {"httpcore": "an asyncio program", "aiohttp": "an asyncio program wit
 
 
 class Timed(Server):
-    """Knows when it was asked first and last."""
+    """A server that records the times of its first and last requests."""
 
     def __init__(self, site):
         super().__init__(site)
@@ -50,7 +50,7 @@ class Timed(Server):
 
 
 async def beside(server, library):
-    """The ordinary program, in a process of its own."""
+    """Run the baseline crawler as a subprocess."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, __file__, "--plain", library, str(server.port)), stdout=asyncio.subprocess.PIPE
     )
@@ -58,7 +58,7 @@ async def beside(server, library):
 
 
 async def crawl(workers):
-    """The crawler, on the nodes that run."""
+    """Run the crawler on the running nodes."""
     from team import Job, build, follow, start
 
     from wetware import connect
@@ -71,7 +71,7 @@ async def crawl(workers):
 
 
 def used(processes):
-    """Seconds of processor time that they, and programs that have ended, have used."""
+    """Return the CPU seconds used by these processes and by exited children."""
     ticks = 0
     for process in processes:
         ticks += sum(

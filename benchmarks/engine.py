@@ -212,7 +212,7 @@ def best_of(times, function):
 
 
 async def part_native(report, quick):
-    """The same C programs native, in the engine, in the engine without epochs, and with guard pages."""
+    """Run the same C programs natively and in the engine: as is, without epochs, and with guard pages."""
     from wasmtime import Config, Engine, Linker, Module, Store, WasiConfig
 
     repeat = 3 if quick else 7
@@ -324,13 +324,13 @@ async def part_command(report, quick):
 
 
 async def part_paths(report, quick):
-    """Spawning by path, which looks at the file each time, beside spawning what was loaded."""
+    """Compare spawning by path, which checks the file each time, with spawning a loaded program."""
     path = str(build.c_program("hello"))
     async with Node() as node:
         program = await node.load(path)
         times = {path: [], program: []}
         for _ in range(1_000 if quick else 10_000):
-            for source, took in times.items():  # in turn, so that a busy machine disturbs both alike
+            for source, took in times.items():  # alternate, so that background load affects both equally
                 start = time.perf_counter()
                 process = await node.spawn(source, stdout="null")
                 took.append(time.perf_counter() - start)
@@ -341,7 +341,7 @@ async def part_paths(report, quick):
 
 
 def processor_ms(command, environment):
-    """The processor time of a whole command, in milliseconds."""
+    """Return the CPU time of a whole command, in milliseconds."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
     subprocess.run(command, env=environment, check=True, stdout=subprocess.DEVNULL)
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -349,7 +349,7 @@ def processor_ms(command, environment):
 
 
 async def part_calls(report, quick):
-    """Small host calls: processor time beside the engine's own WASI."""
+    """Compare the CPU time of small host calls with wasmtime's own WASI."""
     from wasmtime import Engine, Linker, Module, Store, WasiConfig
 
     repeat = 3 if quick else 9

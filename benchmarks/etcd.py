@@ -1,4 +1,4 @@
-"""etcd as a group of three on this machine, for benchmarks."""
+"""A local three-member etcd cluster for benchmarks."""
 
 import asyncio
 import contextlib
@@ -17,7 +17,7 @@ def free_port():
 
 
 class Etcd:
-    """Three members in a folder."""
+    """Three etcd members with their data in one folder."""
 
     def __init__(self, folder):
         self.folder = folder
@@ -44,7 +44,7 @@ class Etcd:
             )  # fmt: skip
 
     async def leader(self):
-        """Wait for a leader; its client's port."""
+        """Wait for a leader, and return its client port."""
         while True:
             for port in self.ports.values():
                 with contextlib.suppress(OSError, ValueError, asyncio.IncompleteReadError):

@@ -1,11 +1,11 @@
-"""Measures every figure of docs/performance.md anew, and writes them there.
+"""Measure every figure in docs/performance.md, and update that page.
 
     python benchmarks/figures.py [TABLE …] [--quick] [--kept] [--interpreted]
 
-One benchmark after the other; what each one found stays in build/bench/, and `--kept` writes the tables from
-that alone. A figure that was not measured, since its peer is missing here, is left out.
+The benchmarks run sequentially and save their results in build/bench/. `--kept` writes the tables from the
+saved results without measuring. A figure whose baseline is not installed is omitted.
 
-What is measured is what a wheel installs: the modules of `compiled_modules.py` are native code.
+As in a release wheel, the modules in `compiled_modules.py` are measured as native code.
 """
 
 import argparse
@@ -29,7 +29,7 @@ BLOCK = re.compile(r"(<!-- figures: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 
 class Row(NamedTuple):
-    """One line: what is measured, our row in the report, the peers' rows by what they are called, and why."""
+    """A table row: its label, our row in the report, the baselines' rows by name, and an explanation."""
 
     what: str
     ours: str
@@ -172,7 +172,7 @@ ROWS = {
     ]
     + [Row("small files from node to node", "fetch small files", {}, "creating each file")],
 }
-ENGINE = {  # what is measured, its row in the report, and why a goal is missed, where it is
+ENGINE = {  # the label, its row in the report, and the reason if its goal is missed
     "`ww run hello.wasm`": ("  its processor time", "importing asyncio and a node"),
     "lines written one by one": ("  lines written one by one here, beside it", ""),
     "`stat`": ("  stat here, beside it", ""),
@@ -215,7 +215,7 @@ RUNS = {  # table: the benchmark and its parts
 
 
 def compile_package():
-    """Have the benchmarks measure the package with its compiled modules."""
+    """Make the benchmarks use the package with compiled modules."""
     target = ROOT / "build" / "compiled"
     print("==> compiling the package, as a wheel has it", file=sys.stderr, flush=True)
     subprocess.run([sys.executable, str(ROOT / "compiled_modules.py"), str(target)], check=True)
@@ -224,7 +224,7 @@ def compile_package():
 
 
 def measure(table, quick):
-    """Run the benchmark of a table, whose result goes to build/bench/TABLE.json; whether it succeeded."""
+    """Run a table's benchmark, saving to build/bench/TABLE.json. Return whether it succeeded."""
     name, *parts = RUNS[table]
     found = KEPT / f"{table}.json"
     if table in {"native", "busy"}:
@@ -237,7 +237,7 @@ def measure(table, quick):
 
 
 def amount(row):
-    """A figure with its unit, as a person says it."""
+    """Format a figure with its unit."""
     if row is None or row["value"] != row["value"]:
         return "-"
     value, unit = row["value"], re.sub(r"^\w+/s$", "/s", row["unit"])
@@ -248,8 +248,8 @@ def amount(row):
 
 
 def compared(table, found):
-    """Ours, the peers', and what stands between."""
-    rows = {row["what"]: row for row in reversed(found["rows"])}  # the first of a name counts
+    """Build a table of our figures, the baselines' figures and the bottlenecks."""
+    rows = {row["what"]: row for row in reversed(found["rows"])}  # the first row with a name wins
     yield "| | wetware | others | bottleneck |"
     yield "| --- | --- | --- | --- |"
     for row in ROWS[table]:
@@ -258,7 +258,7 @@ def compared(table, found):
 
 
 def engine(found):
-    """Ours beside the goal; what stands between, where it is missed."""
+    """Build a table of our figures and goals, with the bottleneck for each missed goal."""
     rows = {row["what"]: row for row in found["rows"]}
     yield "| | wetware | goal | bottleneck |"
     yield "| --- | --- | --- | --- |"
@@ -336,7 +336,7 @@ def native(found):
 
 
 def computing(found):
-    """Each way's times of native, a program a row."""
+    """Build a table of times relative to native CPython, with one row per program."""
     cells = {tuple(row["what"].split(": ")): row["value"] for row in found["rows"] if ": " in row["what"]}
     ways = dict.fromkeys(way for _, way in cells)
     yield f"| | {' | '.join(ways)} |"
@@ -346,7 +346,7 @@ def computing(found):
 
 
 def was_busy(facts):
-    """Whether much more ran than the benchmark, and the one before it."""
+    """Return whether the load was much higher than this benchmark and the previous one explain."""
     return facts["load"] > 2 * facts["processors"]
 
 
@@ -365,13 +365,13 @@ def busy(found):
 
 
 def table_of(name):
-    """The lines of a table, from what was found last."""
+    """Return the lines of a table, from the latest saved results."""
     if name == "machine":
         facts = machine()
         versions = f"Python {facts['python']}, wasmtime {facts['wasmtime']}"
         yield f"Measured on {facts['processors']} processors ({facts['processor']}), {versions}."
         kept = {name: KEPT / f"{name}.json" for name in RUNS if (KEPT / f"{name}.json").exists()}
-        kept.pop("compiled", None)  # which measures both
+        kept.pop("compiled", None)  # this benchmark measures both variants
         plain = [
             name for name, file in kept.items() if not json.loads(file.read_text())["machine"].get("compiled")
         ]
@@ -405,7 +405,7 @@ def main():
     for name in chosen.tables or RUNS:
         if chosen.kept or measure(name, chosen.quick):
             write({name, "machine"})
-        else:  # its table stays as it was
+        else:  # its table is left unchanged
             failed.append(name)
     if failed:
         sys.exit(f"figures: failed, and left as they were: {', '.join(failed)}")
@@ -414,13 +414,13 @@ def main():
 def write(names):
     """Write these tables into the page."""
 
-    def anew(block):
+    def regenerate(block):
         begin, name, end = block.groups()
         if name not in names or (name != "machine" and not (KEPT / f"{name}.json").exists()):
             return block[0]
         return f"{begin}{chr(10).join(table_of(name))}\n{end}"
 
-    PAGE.write_text(BLOCK.sub(anew, PAGE.read_text()))
+    PAGE.write_text(BLOCK.sub(regenerate, PAGE.read_text()))
 
 
 if __name__ == "__main__":

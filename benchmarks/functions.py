@@ -1,4 +1,4 @@
-"""Functions that wait: the disk that each takes, and the time from an answer until it goes on.
+"""Benchmark durable functions: disk usage per function, and the latency from an answer to resumption.
 
 python benchmarks/functions.py [NUMBER]
 """
@@ -21,7 +21,7 @@ async def approved(order):
 
 
 def disk(folder):
-    """The bytes that the files of a folder take."""
+    """Return the total size of a folder's files, in bytes."""
     return sum(path.stat().st_blocks * 512 for path in folder.rglob("*") if path.is_file())
 
 

@@ -1,9 +1,9 @@
-"""What guests cost: starting and keeping Python programs, calls to the host and back, spawning.
+"""Benchmark guests: start-up and memory of Python programs, host calls, and spawning.
 
     python benchmarks/guest.py [PART …] [--json FILE] [--quick]
 
-The times of calls are taken by the guests themselves, on an event loop that does nothing else. Go is skipped
-where it is not installed. `ww bench native` has what computing costs.
+Guests time their own calls, on an otherwise idle event loop. Go is skipped if it is not installed. For
+CPU-bound code, see `ww bench native`.
 """
 
 import asyncio
@@ -32,7 +32,7 @@ ROOMY = Limits(memory=1 << 30)
 
 
 class Echo(BytecodeCache_Server):
-    """Answers at once."""
+    """A server that responds immediately."""
 
     async def has(self, *, cid, context):
         return {"has": True}
@@ -132,7 +132,7 @@ async def calls_python(report, node, count):
 
     await told(await start(10))
     calls, protocols, streams = [], [], []
-    for _ in range(5):  # in turns, so that a busy moment meets all alike
+    for _ in range(5):  # alternate, so that background load affects all equally
         calls.append(await told(await start(count)))
         protocols.append(await raw("raw"))
         streams.append(await raw("streams"))
@@ -141,7 +141,7 @@ async def calls_python(report, node, count):
     report.add("Python: the same, p99", median([row[1] for row in calls]), "µs")
     report.add("Python: raw echo of as many bytes, by a protocol, p50", median(protocols), "µs")
     report.add("Python: raw echo of as many bytes, by asyncio's streams, p50", median(streams), "µs")
-    # a program awaits its call: beside it stands what awaits its bytes, as a program with a bare stream does
+    # A program awaits its calls, so the fair baseline is one that awaits bytes on a raw stream.
     report.add("Python: call / raw echo by asyncio's streams", p50 / median(streams), "×", "<= 1.6")
     report.add("Python: call / raw echo by a protocol", p50 / median(protocols), "×", note="callbacks alone")
     report.add("Python: calls a second, 1 guest", median([row[2] for row in calls]), "/s")
@@ -159,7 +159,7 @@ async def calls_python(report, node, count):
 
 
 async def rate_of_many(node, program, echo, each, guests=100):
-    """All begin to call when all are up: they wait for the host's word."""
+    """Measure many guests, which start calling together when the host signals that all are up."""
     processes = [
         await node.spawn(
             program,
@@ -180,7 +180,7 @@ async def rate_of_many(node, program, echo, each, guests=100):
 
 
 async def spawns(report, node, count):
-    """A guest spawns a cached small module, again and again."""
+    """Measure a guest that repeatedly spawns a small cached module."""
     cid = (await node.load(SMALL)).cid
     ways = {"Python": (await node.load(PYTHON), {"args": ["spawns", str(count // 4), cid.binary.hex()]})}
     try:
@@ -231,9 +231,9 @@ async def starts(report, node, count):
 
 
 def memory():
-    """MB of this program: its share of all pages, and those that are its own alone.
+    """Return this process's proportional and private memory, in MB.
 
-    (The resident size would count a page of the interpreter's image once for each guest that maps it.)
+    The resident set size would count each page of the interpreter's image once per guest that maps it.
     """
     found = {}
     for line in Path("/proc/self/smaps_rollup").read_text().splitlines():
@@ -244,7 +244,7 @@ def memory():
 
 
 async def density(report, node, count):
-    """A thousand live Python guests, whose event loops wait; nothing of it is extrapolated."""
+    """Measure a thousand live Python guests with idle event loops, without extrapolating."""
     guests = 200 if count < 1000 else 1000
     with tempfile.TemporaryDirectory() as folder:
         program = await node.load(written(folder, IDLE))
@@ -275,7 +275,7 @@ async def density(report, node, count):
 
 
 async def echo_c(report, node, count):
-    """The stream by itself, for comparison: no RPC."""
+    """Measure the raw stream without RPC, as a baseline."""
     program = await node.load(build.c_program("channel"))
     process = await node.spawn(program, args=["echo"], raw=True, channel="stream")
     loop = asyncio.get_running_loop()

@@ -1,4 +1,4 @@
-"""Guests and their channel: the raw stream of C, Go and Python.
+"""Benchmark the raw stream between the host and guests in C, Go and Python.
 
 python benchmarks/guest_channel.py [PART …] [--json FILE] [--quick]
 """

@@ -1,4 +1,4 @@
-"""The part `isolated` of `engine.py`: guests in processes of their own, beside plain wasmtime."""
+"""The `isolated` part of `engine.py`: guests in isolated processes, compared with plain wasmtime."""
 
 import asyncio
 import os
@@ -42,7 +42,7 @@ STAT = b"""(module
 
 
 class Plain:
-    """A program in wasmtime as its wheel has it, without anything of ours."""
+    """A program in the unmodified wasmtime package, without wetware."""
 
     def __init__(self, wasm):
         from wasmtime import Engine, Linker, Module
@@ -56,7 +56,7 @@ class Plain:
             self.module = Module(self.engine, wasm)
 
     def run(self, preopen=None, **wasi):
-        """Processor time of one run, in seconds."""
+        """Return the CPU time of one run, in seconds."""
         from wasmtime import Store, WasiConfig
 
         began = time.process_time()
@@ -80,7 +80,7 @@ async def part_isolated(report, quick):
 
 
 async def computing(report, quick):
-    """Processor time of a whole process, its start included, with every limit in force."""
+    """Measure the CPU time of a whole process, including start-up, with all limits enabled."""
     product, count = 1.0, 0
     limits = Limits(cpu=600, deadline=600, output=1 << 30)
     async with Node() as node:
@@ -121,7 +121,7 @@ async def side_by_side(report, quick):
                 used[at_once] = min(cpu, used.get(at_once, cpu))
     report.add("2 CPU-bound guests, one after the other", best[1], "s")
     report.add("  side by side in two workers: speed-up", best[1] / best[2], "×", ">= 1.9")
-    # which a busy machine changes little: what is left to two idle processors is twice this one's inverse
+    # Background load hardly affects this ratio. The speed-up on two idle CPUs is twice its inverse.
     report.add("  side by side: processor time beside that", used[2] / used[1], "×", "<= 1.05")
 
 
@@ -142,7 +142,7 @@ async def responsiveness(report, quick):
 
 
 async def small_calls(report, quick):
-    """Processor time of guest and node, beside the engine's own WASI."""
+    """Compare the CPU time of guest and node with wasmtime's own WASI."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "file").write_bytes(b"x")
         for name, wat, dirs, count in (

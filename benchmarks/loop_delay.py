@@ -1,4 +1,4 @@
-"""How long the event loop keeps others waiting: bytes on their way over a socket pair and back."""
+"""Measure event loop latency with round trips over a socket pair."""
 
 import asyncio
 import contextlib
@@ -8,7 +8,7 @@ import time
 
 @contextlib.asynccontextmanager
 async def round_trips():
-    """A function that makes so many round trips, and gives the seconds that each took."""
+    """Provide a function that makes `count` round trips and returns the seconds that each took."""
     left, right = socket.socketpair()
     near, near_writer = await asyncio.open_connection(sock=left)
     far, far_writer = await asyncio.open_connection(sock=right)

@@ -1,11 +1,9 @@
-"""Which package is measured, here and in all programs that are started.
+"""Select the package that the benchmarks and their subprocesses measure.
 
-It is `src/`, or what WETWARE_PACKAGE names:
+The default is `src/`. To measure native code, as in a release wheel, set WETWARE_PACKAGE:
 
     python compiled_modules.py build/compiled
     WETWARE_PACKAGE=build/compiled python benchmarks/peers.py calls
-
-measures native code, as wheels have it.
 """
 
 import os

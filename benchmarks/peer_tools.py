@@ -1,4 +1,4 @@
-"""Compiled peers and clients for benchmarks: built into build/bench/, and named where a tool is missing."""
+"""Build the compiled baselines and clients into build/bench/, and report missing tools."""
 
 import os
 import shutil
@@ -12,12 +12,12 @@ BUILT = ROOT / "build" / "bench"
 
 
 def left_out(what, why):
-    """Say what is not measured."""
+    """Report that a measurement is skipped, and why."""
     print(f"  {what}: not measured, {why}", file=sys.stderr, flush=True)
 
 
 def go_client():
-    """The client of `programs/client/`; None where Go is missing, or its modules cannot be fetched."""
+    """Build `programs/client/`. Return None if Go is missing or its modules cannot be fetched."""
     go = shutil.which("go") or shutil.which("go", path="/usr/local/go/bin")
     if go is None:
         return left_out("Go clients", "there is no go on PATH (https://go.dev/dl)")
@@ -37,7 +37,7 @@ def go_client():
 
 
 def erlang():
-    """The command that starts Erlang with the compiled `programs/beam.erl`; None where it is missing."""
+    """Return the command that runs the compiled `programs/beam.erl`, or None if Erlang is missing."""
     if shutil.which("erl") is None or shutil.which("erlc") is None:
         return left_out("Erlang", "there is no erl and erlc on PATH (Debian: erlang-base)")
     BUILT.mkdir(parents=True, exist_ok=True)

@@ -1,9 +1,9 @@
-"""Processes and calls beside Erlang, go-capnp, NATS and the operating system, by turns in one run.
+"""Compare processes and calls with Erlang, go-capnp, NATS and the operating system, alternating in one run.
 
     python benchmarks/peers.py [PART …] [--json FILE] [--quick]
 
-Everything is compiled where its users compile it, medians are compared with medians, and all peers listen on
-loopback alone. Needed for all rows: erl and erlc, go, nats-server with nats-py.
+Each system is compiled as its users would compile it, all figures are medians, and all servers listen only on
+loopback. The full table needs erl and erlc, go, and nats-server with nats-py.
 """
 
 import contextlib
@@ -31,7 +31,7 @@ ROUNDS = {True: 3, False: 9}
 
 
 class Side:
-    """A program that obeys lines."""
+    """A subprocess that executes one command per input line."""
 
     def __init__(self, *command):
         self.process = subprocess.Popen(
@@ -59,7 +59,7 @@ class Side:
 
 
 class Sides(contextlib.ExitStack):
-    """Those of one row; they end with it."""
+    """The subprocesses of one row, which are stopped when it is done."""
 
     def python(self, *words):
         side = Side(sys.executable, str(PROGRAMS / "side.py"), *words)
@@ -68,7 +68,7 @@ class Sides(contextlib.ExitStack):
         return side
 
     def beam(self, name=None):
-        """Erlang, compiled; with a name it is a node that others reach. None where it is missing."""
+        """Start Erlang, as a distributed node if it has a name. Return None if it is not installed."""
         if (command := erlang()) is None:
             return None
         named = ["-name", f"{name}@127.0.0.1", "-setcookie", "benchmark"] if name else []
@@ -78,7 +78,7 @@ class Sides(contextlib.ExitStack):
         return side
 
     def epmd(self):
-        """What Erlang's nodes find each other by, on loopback."""
+        """Start Erlang's port mapper on loopback."""
         if shutil.which("epmd") is not None:
             process = subprocess.Popen(["epmd", "-address", "127.0.0.1"], stderr=subprocess.DEVNULL)
             self.callback(process.wait)
@@ -87,7 +87,7 @@ class Sides(contextlib.ExitStack):
 
 
 def compare(report, quick, sides, unit, *columns):
-    """Measure by turns; the first side is ours."""
+    """Measure the sides alternately. The first side is wetware."""
     for side in sides.values():
         side()  # once, to warm up
     found = turns(sides, ROUNDS[quick])
@@ -122,7 +122,7 @@ def memory(report, quick):
 
 
 def calls(report, quick):
-    """Between two processes: one after the other, and 1,000 in flight."""
+    """Measure calls between two processes, both sequential and with 1,000 in flight."""
     import rpc
 
     with Sides() as sides:
@@ -177,7 +177,7 @@ def remote(report, quick):
 
 
 def death(report, quick):
-    """From kill -9 of a node until a monitor on another one is told."""
+    """Measure the time from kill -9 of a node until a monitor on another node fires."""
     with Sides() as sides:
         sides.epmd()
         ours, beam = sides.python("cluster"), sides.beam("one")
@@ -192,7 +192,7 @@ def death(report, quick):
                 began = time.time()
                 other.process.kill()
                 told = float(beam.line())
-                time.sleep(0.3)  # until epmd has its name back
+                time.sleep(0.3)  # wait until epmd has released the name
                 return [(told - began) * 1e6]
 
         ways = {"ours": lambda: ours.ask("watch 1")}
@@ -213,5 +213,5 @@ def main():
 
 
 if __name__ == "__main__":
-    os.environ.pop("ERL_FLAGS", None)  # nothing that opens other ports
+    os.environ.pop("ERL_FLAGS", None)  # these flags could open other ports
     main()

@@ -1,7 +1,7 @@
-"""An ordinary crawler: one asyncio program, with the manners and the code for links of `examples/crawler`.
+"""A baseline crawler: one asyncio program with the politeness rules and link code of `examples/crawler`.
 
-It does what a worker does: robots.txt, one request to a host at a time, URLs in one form, links by the same
-parser, and a database of the same tables at the end. The HTTP is httpcore's or aiohttp's.
+Like a worker, it obeys robots.txt, sends one request per host at a time, canonicalises URLs, uses the same
+link parser, and finally writes the same database tables. It uses httpcore or aiohttp.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ MOST_BYTES = 256 << 10
 
 @contextlib.asynccontextmanager
 async def httpcore_requests(port):
-    """Requests by httpcore."""
+    """Provide a request function that uses httpcore."""
     import httpcore
 
     async def ask(url):
@@ -44,18 +44,18 @@ async def httpcore_requests(port):
 
 @contextlib.asynccontextmanager
 async def aiohttp_requests(port):
-    """Requests by aiohttp."""
+    """Provide a request function that uses aiohttp."""
     import aiohttp
 
     class Here(aiohttp.abc.AbstractResolver):
-        """Every name is that of the site."""
+        """Resolves every name to the local site."""
 
         async def resolve(self, host, port_of_url=0, family=0):
             place = {"hostname": host, "host": "127.0.0.1", "port": port}
             return [{**place, "family": 2, "proto": 0, "flags": 0}]
 
         async def close(self):
-            """Nothing is open."""
+            """Do nothing, because the resolver holds no resources."""
 
     async def ask(url):
         async with session.get(url, allow_redirects=False) as response:
@@ -82,13 +82,13 @@ async def _body(pieces):
 
 
 class Page:
-    """A URL that was found.
+    """A discovered URL.
 
     Attributes:
         number: its number.
-        depth: how many links lead to it, by the shortest way that is known.
-        links: what it links to, once it was fetched.
-        taken: whether it waits, or was fetched.
+        depth: the length of the shortest known path of links to it.
+        links: the pages that it links to, once it has been fetched.
+        taken: whether it has been queued or fetched.
     """
 
     __slots__ = ("depth", "links", "number", "taken")
@@ -101,7 +101,7 @@ class Page:
 
 
 class Crawler:
-    """The crawl.
+    """The state of a crawl.
 
     Args:
         ask: sends a request.
@@ -119,13 +119,13 @@ class Crawler:
         self._done = asyncio.Event()
 
     async def run(self, start):
-        """Crawl to the end; how many pages have answered 200."""
+        """Crawl until no pages are left, and return the number with status 200."""
         self._add(start, 0)
         await self._done.wait()
         return sum(row[0] == 200 for row in self._pages)
 
     def write(self, path):
-        """Write what was found."""
+        """Write the results to a database."""
         with contextlib.closing(sqlite3.connect(path)) as database, database:
             database.executescript(_TABLES)
             urls = [(page.number, url) for url, page in self._known.items()]
@@ -134,7 +134,7 @@ class Crawler:
             database.executemany("INSERT OR IGNORE INTO links VALUES (?, ?)", self._links)
 
     def _add(self, url, depth):
-        """A way to a page was found; what it links to may be nearer now, too."""
+        """Record a path to a page, which may also reduce the depth of the pages that it links to."""
         page = self._known.get(url)
         if page is None:
             page = self._known[url] = Page(len(self._known))
@@ -186,7 +186,7 @@ class Crawler:
 
 
 async def crawl(port, library):
-    """Crawl the site at a port of this machine; how many pages have answered 200."""
+    """Crawl the site on a local port, and return the number of pages with status 200."""
     async with LIBRARIES[library](port) as ask:
         crawler = Crawler(ask)
         successes = await crawler.run(f"http://www.{DOMAIN}/")

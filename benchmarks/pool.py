@@ -1,8 +1,8 @@
-"""Small Python jobs through a pool, over one node and over three, beside trusted code in processes of Python.
+"""Benchmark small Python jobs in a pool of one and of three nodes, against unsandboxed Python processes.
 
-The limit to approach is `concurrent.futures.ProcessPoolExecutor`, whose processes stay and share everything;
-the target is five times the rate of a subprocess a job. The kinds take turns, so that a busy machine disturbs
-all alike; compare the ratios. All nodes, the client and the processes share this machine.
+The upper bound is `concurrent.futures.ProcessPoolExecutor`, which reuses its processes without isolation. The
+target is five times the rate of one subprocess per job. The variants alternate, so that background load
+affects all equally; compare the ratios. All nodes, the client and the processes share this machine.
 """
 
 import asyncio
@@ -67,7 +67,7 @@ def in_workers(executor):
 
 @contextlib.asynccontextmanager
 async def cluster(count):
-    """A client of so many nodes, each a process of its own."""
+    """Start `count` nodes as subprocesses, and provide a client for them."""
     nodes = []
     with tempfile.TemporaryDirectory() as folder:
         env = {**os.environ, "WW_RUNTIME": folder, "WW_DATA": f"{folder}/data", "WW_NS": "benchmark"}
@@ -94,7 +94,7 @@ async def main():
     numbers = list(range(1000, 1000 + jobs))
     expected = list(map(job, numbers))
     with ProcessPoolExecutor() as executor:
-        executor.submit(job, 1).result()  # its processes are forked before there are threads here
+        executor.submit(job, 1).result()  # fork its processes before any threads start here
         async with wetware.Node() as node, cluster(1) as one, cluster(3) as three:
             kinds = {
                 LOCAL: through(node.pool()),
@@ -108,7 +108,7 @@ async def main():
                 for name, kind in kinds.items():
                     began = time.perf_counter()
                     assert await kind(numbers) == expected, name
-                    if turn:  # the first one warms up
+                    if turn:  # the first round is a warm-up
                         rates[name].append(jobs / (time.perf_counter() - began))
     for name, values in rates.items():
         report.add(name, median(values), "jobs/s")

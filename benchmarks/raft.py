@@ -1,12 +1,12 @@
-"""Raft over capabilities: writes and their latency, failover, recovery; beside etcd in the same run.
+"""Benchmark Raft over capabilities against etcd: write throughput and latency, failover and recovery.
 
-Three members in processes of their own on this machine, each with a durable log (one fdatasync before any
-acknowledgement). etcd runs in the same way where it is on PATH (Debian: etcd-server), on the same disk.
-Both are written to by compiled clients (Go: `programs/client/`), each over one connection, and by turns, a
-second each: what else the machine does meets both alike. Figures are the median of the turns, the ratio
-that of the rounds' ratios. How long this disk takes for an fdatasync is measured first: nothing durable can
-be faster. Both acknowledge what a majority's disks hold; etcd's leader sends each entry to both followers
-at once, ours to the quicker one, and what has piled up to the other (`Options.thrifty`).
+Three members run as local processes, each with a durable log (one fdatasync before any acknowledgement). If
+etcd is on the PATH (Debian: etcd-server), it runs in the same way on the same disk. Compiled Go clients
+(`programs/client/`) write to each over one connection, alternating every second so that background load
+affects both equally. Figures are the median of the rounds, and the ratio is the median of the per-round
+ratios. The disk's fdatasync latency is measured first, as the lower bound for a durable write. Both systems
+acknowledge a write once a quorum has it on disk. etcd's leader sends each entry to both followers
+immediately; ours sends it to the faster one, and batches entries for the other (`Options.thrifty`).
 """
 
 import asyncio
@@ -43,7 +43,7 @@ VALUE = os.urandom(100)
 
 
 class Members:
-    """Three members in a folder."""
+    """Three Raft members with their data in one folder."""
 
     def __init__(self, folder):
         self.folder = folder
@@ -99,7 +99,7 @@ def disk(report, folder, quick):
 
 
 async def write(raft, clients, seconds):
-    """As `compiled`, in this program."""
+    """Like `compiled`, but with a Python client in this process."""
     latencies = []
     began = time.perf_counter()
 
@@ -113,7 +113,7 @@ async def write(raft, clients, seconds):
 
 
 async def compiled(*command):
-    """Puts by a compiled client for so many seconds: puts a second, and the p50 in milliseconds."""
+    """Run a compiled client, and return the puts per second and the p50 in milliseconds."""
     process = await asyncio.create_subprocess_exec(*map(str, command), stdout=asyncio.subprocess.PIPE)
     out, _ = await process.communicate()
     if process.returncode:
@@ -122,7 +122,7 @@ async def compiled(*command):
 
 
 async def puts(report, quick):
-    """Both groups are written to by one compiled client each, in turns; ours by a Python client, too."""
+    """Write to both groups alternately with a compiled client, and to ours with a Python client too."""
     rounds, seconds = (3, 0.7) if quick else (9, 1.0)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         folder = Path(name)
@@ -162,9 +162,9 @@ async def puts(report, quick):
 
 
 async def failover(report, quick):
-    """From the leader's end to the first write that is acknowledged after it.
+    """Measure the time from the leader's failure to the next acknowledged write.
 
-    Killed, its connections tell; stopped (SIGSTOP), it just falls silent, as a machine that lost its power.
+    A killed leader's connections close. A stopped one (SIGSTOP) goes silent, like a machine that lost power.
     """
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         members = Members(Path(name))
@@ -196,7 +196,7 @@ async def lose_leader(members, how):
 
 
 async def recovery(report, quick):
-    """Opening a log of so many entries, applying them, and answering a read."""
+    """Measure opening a large log, applying its entries, and answering a read."""
     count = 20_000 if quick else 100_000
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         log = DurableLog.open(name)
@@ -230,7 +230,7 @@ async def recovery(report, quick):
 
 
 def core(report, quick):
-    """The core alone: three in one process, no disk, no network."""
+    """Measure the core alone: three members in one process, without disk or network."""
     for batch in (1, 64):
         nodes, stores = {}, {}
         for one in (1, 2, 3):

@@ -1,10 +1,10 @@
-"""Entries a second through the core alone: three nodes in one process, in memory, no network, no disk.
+"""Measure the Raft core's entries per second: three nodes in one process, without network or disk.
 
     python benchmarks/raft_core.py [--json FILE] [--seconds S]
 
-What is measured is everything that three nodes do for an entry: propose, append, acknowledge, commit, apply.
-One row for each way in which entries arrive: one at a time with its latency, many single proposals before the
-group works, and proposals of several entries.
+This covers all the work of three nodes for an entry: propose, append, acknowledge, commit and apply. There is
+one row per arrival pattern: one entry at a time (with its latency), many single proposals per round, and
+proposals of several entries.
 """
 
 import argparse
@@ -24,11 +24,11 @@ sys.path.insert(0, str(PACKAGE))
 from wetware.raft.core import NO_LIMIT, Config, MemoryStorage, RawNode, Role, Snapshot
 
 PAYLOAD = b"x" * 64
-KEEP = 20_000  # entries that storage keeps behind the applied index
+KEEP = 20_000  # entries that storage retains before the applied index
 
 
 class Group:
-    """Three nodes that hand each other their messages."""
+    """Three nodes that exchange messages directly."""
 
     def __init__(self, *, async_storage_writes=False):
         dice = random.Random(1)
@@ -71,7 +71,7 @@ class Group:
 
 
 def measure(name, seconds, entries, propose):
-    """Repeat one round (propose, then let the group work) for a while; give a row."""
+    """Repeat a round (propose, then process all messages) for `seconds`, and return a row."""
     group = Group()
     for _ in range(20):
         propose(group.leader)

@@ -1,9 +1,9 @@
-"""How long a group is without a leader after its process has ended, with and without thrifty replication.
+"""Measure the time without a leader after its process exits, with and without thrifty replication.
 
     python benchmarks/raft_failover.py --count 200
 
-runs the simulated group of `tests/raft/test_failover.py` for so many seeds of each kind, by turns. The time
-is the simulation's, not this machine's: writes take none, messages about a millisecond.
+This runs the simulated group of `tests/raft/test_failover.py` with that many seeds for each variant,
+alternately. Times are simulated: writes are instantaneous, and messages take about a millisecond.
 """
 
 import argparse

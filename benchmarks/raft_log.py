@@ -1,9 +1,9 @@
-"""What the durable log costs: a step of one entry, of many, and reading it all again after a restart.
+"""Benchmark the durable log: appending one entry, appending a batch, and recovery after a restart.
 
     python benchmarks/raft_log.py [--json FILE] [--directory DIR] [--seconds S] [--entries N]
 
-Every step is on the disk before it counts (one write, one fdatasync, one mark). Beside it stands what the
-disk takes for the same bytes, once into reserved space and once growing the file: the rest is the log's own.
+Every step is durable before it counts (one write, one fdatasync, one mark). The baselines write the same
+bytes directly, once into preallocated space and once growing the file. The difference is the log's overhead.
 """
 
 import argparse
@@ -36,7 +36,7 @@ def quantiles(times):
 
 
 def floor(directory, size, seconds, *, reserved):
-    """Write and sync alone, for the bytes of one step."""
+    """Measure a bare write and sync of one step's bytes."""
     fd = os.open(directory / "floor", os.O_RDWR | os.O_CREAT | os.O_TRUNC, 0o600)
     if reserved and hasattr(os, "posix_fallocate"):
         os.posix_fallocate(fd, 0, 64 << 20)
@@ -55,7 +55,7 @@ def floor(directory, size, seconds, *, reserved):
 
 
 def append(directory, batch, seconds):
-    """Steps of `batch` entries with a hard state each, as a node under load makes them."""
+    """Measure steps of `batch` entries and a hard state, like those of a node under load."""
     times = []
     with DurableLog.open(directory / f"append{batch}") as log:
         log.save(snapshot=Snapshot.founding([1, 2, 3]))
@@ -76,7 +76,7 @@ def append(directory, batch, seconds):
 
 
 def recover(directory, count):
-    """A log of many entries, written, closed, and opened again; then all of it read, and compacted."""
+    """Write a large log, then measure reopening it, reading all entries and compacting it."""
     where = directory / "recover"
     with DurableLog.open(where) as log:
         log.save(snapshot=Snapshot.founding([1, 2, 3]))

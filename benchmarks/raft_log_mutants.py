@@ -1,7 +1,7 @@
-"""How many seeded faults in the durable log its suites find.
+"""Mutation testing for the durable log: count the injected faults that its tests detect.
 
-Two kinds: faults by hand (`raft_log_faults.txt`), each a mistake that a log could really have: a sync left
-out, a checksum not looked at, an offset too small; and faults by chance, from `raft_mutants`.
+There are two kinds. Listed faults (`raft_log_faults.txt`) are realistic bugs, such as a missing sync, an
+unchecked checksum or a wrong offset. Random faults come from `raft_mutants`.
 
     python benchmarks/raft_log_mutants.py [--random 50] [--seed 1] [--json FILE]
 """

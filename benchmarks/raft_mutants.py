@@ -1,16 +1,15 @@
-"""How many seeded faults in the Raft core the suites find.
+"""Mutation testing for the Raft core: count the injected faults that its tests detect.
 
-Each fault is one small change to the core's syntax tree: a comparison turned or shifted by one, `and` for
-`or`, a `not` dropped, a number off by one, `min` for `max`, an assignment to state or a call left out. They
-are drawn at random (with a seed) from all places where one is possible, each is put into a copy of the
-source in a temporary folder, and the suites run on that copy until the first failure. A fault is found if a
-statement fails or the run takes too long.
+Each fault is one small change to the core's syntax tree: an inverted or off-by-one comparison, `and` for
+`or`, a dropped `not`, a number off by one, `min` for `max`, or a removed call or assignment to state. Faults
+are sampled with a seed from all possible sites. Each is applied to a temporary copy of the source, on which
+the tests run until the first failure. A fault is detected if a test fails or the run times out.
 
     python benchmarks/raft_mutants.py --count 200 --seed 1
 
-prints the survivors with their lines, and the rate; `--json FILE` writes both. The suites are
-`tests/raft/test_traces.py` (with RAFT_TRACES set) and `tests/raft/test_core_*.py`; further ones can be
-named with `--suite`.
+This prints the surviving mutants with their lines, and the detection rate; `--json FILE` saves both. The
+tests are `tests/raft/test_traces.py` (if RAFT_TRACES is set) and `tests/raft/test_core_*.py`. Add more with
+`--suite`.
 """
 
 import argparse
@@ -61,12 +60,12 @@ MEMORY = 2 << 30
 
 
 class Sites(ast.NodeVisitor):
-    """Collects the places of a module where a fault can be put: (kind, number of the node, line)."""
+    """Collects a module's mutation sites as (kind, node number, line)."""
 
     def __init__(self):
         self.found = []
         self.numbers = {}
-        self.quiet = 0  # inside what only words an error, or types
+        self.quiet = 0  # nonzero inside error messages and type annotations
 
     def collect(self, tree):
         for number, node in enumerate(ast.walk(tree)):
@@ -164,7 +163,7 @@ class Sites(ast.NodeVisitor):
 
 
 def mutate(tree, kind, number):
-    """Put one fault into a copy of a module's tree."""
+    """Apply one mutation to a copy of a module's syntax tree."""
     tree = copy.deepcopy(tree)
     nodes = list(ast.walk(tree))
     node = nodes[number]
@@ -199,7 +198,7 @@ def mutate(tree, kind, number):
 
 
 def all_sites(folder):
-    """Give every possible fault as (file, kind, number, line), in a fixed order."""
+    """Return every possible mutation as (file, kind, number, line), in a fixed order."""
     sites = []
     for path in sorted((folder / CORE).rglob("*.py")):
         if path.name != "__init__.py":
@@ -210,7 +209,7 @@ def all_sites(folder):
 
 
 def run_suites(folder, suites, seconds):
-    """Run the suites on a copy in a process of its own; tell how it ended."""
+    """Run the tests on a copy in a subprocess, and return the outcome."""
     pid = os.fork()
     if pid == 0:
         code = 99
@@ -275,7 +274,7 @@ def main():
 
 
 def attack(options, folder, chosen, suites):
-    """Put in each fault in turn; give the outcomes and the survivors."""
+    """Apply each mutation in turn, and return the outcomes and the survivors."""
     outcomes, survivors = {}, []
     for count, (relative, kind, number, line) in enumerate(chosen, 1):
         path = folder / CORE / relative

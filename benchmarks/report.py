@@ -1,4 +1,4 @@
-"""What a benchmark prints: one table, and the same as JSON."""
+"""Benchmark output, as a table and as JSON."""
 
 import argparse
 import json
@@ -29,7 +29,7 @@ class Row:
 
 
 class Report:
-    """Rows of one run. A target, such as `<= 60` or `>= 12000`, is compared, and never fails the run."""
+    """The rows of one run. A target such as `<= 60` or `>= 12000` is checked, but never fails the run."""
 
     def __init__(self, title: str) -> None:
         self.title = title

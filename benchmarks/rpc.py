@@ -1,11 +1,11 @@
-"""Calls a second: this library beside pycapnp (C++), grpc.aio and msgpack over asyncio, in one run.
+"""Compare this library's calls per second with pycapnp (C++), grpc.aio and msgpack over asyncio.
 
     pip install -e ".[dev,bench]"
     python benchmarks/rpc.py [PART …] [--json FILE] [--quick]
 
-Every server is a process of its own. The pairs of client and server take turns, round by round; each figure
-is the median of the rounds, each ratio the median of the rounds' ratios, so that a busy machine disturbs
-all alike. "In flight" issues 1,000 calls and then awaits them.
+Every server is a separate process. The client-server pairs alternate, so that background load affects all
+equally. Each figure is the median of the rounds, and each ratio the median of the per-round ratios. "In
+flight" issues 1,000 calls and then awaits them.
 """
 
 import asyncio
@@ -42,12 +42,12 @@ warnings.simplefilter("ignore")
 
 MEGABYTE = bytes(1 << 20)
 IN_FLIGHT = 1000
-BOOTSTRAP_RETURN, PING_RETURN = 96, 80  # bytes of the answers to `Bootstrap` and to `ping`, framed
+BOOTSTRAP_RETURN, PING_RETURN = 96, 80  # framed sizes of the responses to `Bootstrap` and `ping`
 PARTS = ["pairs", "ceiling", "chain", "proxy", "membrane", "others", "profile"]
 
 
 class Sizes:
-    """How much is measured in one round."""
+    """The workload sizes of one round."""
 
     rounds = 7
     sequential = 1000
@@ -55,7 +55,7 @@ class Sizes:
     blobs = 40
 
 
-# --- servers, each in a process of its own
+# --- servers, each in a separate process
 
 
 async def serve_ours(path, port):
@@ -67,7 +67,7 @@ async def serve_ours(path, port):
 
 
 async def serve_proxy(path, port):
-    """Offers what the server at `port` offers: one hop more."""
+    """Proxy the server at `port`, which adds one hop."""
     async with Vat() as outward:
         upstream = await outward.connect_tcp("127.0.0.1", port)
         async with Vat(upstream.bootstrap()) as vat:
@@ -77,7 +77,7 @@ async def serve_proxy(path, port):
 
 
 async def serve_membrane(path, port):
-    """Offers a wrapped object."""
+    """Serve an object wrapped in a membrane."""
     from wetware.capnp.client import Client
     from wetware.capnp.rpc.runner import hook_for
 
@@ -128,7 +128,7 @@ async def serve_grpc(path, port):
 
 
 class Packed(asyncio.Protocol):
-    """Length-prefixed msgpack messages, [number, method, argument]: what a quick home-made RPC does."""
+    """A typical ad hoc RPC protocol: length-prefixed msgpack messages of [number, method, argument]."""
 
     def __init__(self, handle=None):
         import msgpack
@@ -224,7 +224,7 @@ def run_server(kind, path, port):
         asyncio.run(serve(path, port))
 
 
-# --- clients: each gives `ping(n)`, whose result is awaited as a number, and `blob(data)`
+# --- clients: each provides `ping(n)`, which resolves to a number, and `blob(data)`
 
 
 @contextlib.asynccontextmanager
@@ -266,7 +266,7 @@ async def pycapnp(server, way):
 
 @contextlib.asynccontextmanager
 async def pycapnp_pair(_server, _way):
-    """Both ends of pycapnp in one process, over a pair of sockets."""
+    """Run both ends of pycapnp in one process, over a socket pair."""
     import lab_pycapnp
 
     import capnp
@@ -353,7 +353,7 @@ MEASURES = {"sequential calls/s": sequential, "1,000 in flight calls/s": in_flig
 
 
 def turns(pairs, measures=MEASURES, rounds=None):
-    """Measure all pairs in turns: {measure: {pair: [figure of each round]}}."""
+    """Measure all pairs alternately, and return {measure: {pair: [figure of each round]}}."""
     found = {name: defaultdict(list) for name in measures}
     for _ in range(rounds or Sizes.rounds):
         for name, measure in measures.items():
@@ -370,7 +370,7 @@ def ratio(figures, one, other):
 
 
 def pairs(report, folder):
-    """Our client and pycapnp's, with each of the two servers, over both kinds of socket."""
+    """Measure our client and pycapnp's with both servers, over both kinds of socket."""
     their_server, our_server = Server("pycapnp", folder), Server("ours", folder)
     targets = {
         "sequential calls/s": (">= 1.2", ">= 1.3"),
@@ -413,7 +413,7 @@ def pairs(report, folder):
 
 
 def prepared(server, way):
-    """Calls a second that a server answers to a peer that does nothing: ready bytes, answers only counted."""
+    """Return a server's calls per second for a client that sends prebuilt bytes and only counts responses."""
     if way == "unix":
         sock = socket.socket(socket.AF_UNIX)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
@@ -439,7 +439,7 @@ def prepared(server, way):
 
 
 def ceiling(report, folder):
-    """What no client of the pycapnp server can exceed, and how near the clients come."""
+    """Measure the pycapnp server's maximum rate, and how close each client comes to it."""
     server = Server("pycapnp", folder)
     try:
         for way in ("unix", "tcp"):
@@ -462,7 +462,7 @@ def ceiling(report, folder):
 
 
 def others(report, folder):
-    """grpc.aio, and msgpack over asyncio, beside ours."""
+    """Compare with grpc.aio and with msgpack over asyncio."""
     known = {"grpc": ("grpc", grpc_client), "msgpack": ("msgpack", msgpack_client)}
     servers = {"ours": Server("ours", folder)}
     clients = {"ours": ours}
@@ -508,7 +508,7 @@ async def four_deep(_ping, _blob, _number, root):
 
 
 class Delay:
-    """A relay, in a loop of its own process, that holds back every byte for so many seconds each way."""
+    """A relay subprocess that delays every byte by `seconds` in each direction."""
 
     def __init__(self, server, folder, seconds):
         self.path = str(Path(folder) / "delayed.sock")
@@ -530,7 +530,7 @@ async def relay(target, path, seconds):
         async def pump(source, sink):
             while data := await source.read(1 << 20):
                 loop.call_later(seconds, sink.write, data)
-            # the end of one way ends the other: a task that waits for ever would be destroyed with a warning
+            # When one direction ends, stop the other; a task left pending would be destroyed with a warning.
             loop.call_later(seconds, sink.close)
 
         await asyncio.gather(pump(reader, far_writer), pump(far_reader, writer))
@@ -541,7 +541,7 @@ async def relay(target, path, seconds):
 
 
 def chain(report, folder):
-    """Four dependent calls in one round trip, beside a single call."""
+    """Compare four pipelined calls in one round trip with a single call."""
     server = Server("ours", folder)
     delay = Delay(server, folder, 0.0025)
     measures = {"one call": one_call, "four deep": four_deep}
@@ -578,7 +578,7 @@ def chain(report, folder):
 
 
 def proxy(report, folder):
-    """One vat in between."""
+    """Measure calls through one intermediate vat."""
     server = Server("ours", folder)
     hop = Server("proxy", folder, server.port)
     try:
@@ -592,7 +592,7 @@ def proxy(report, folder):
 
 
 def membrane(report, folder):
-    """A membrane that checks each call against a list of methods."""
+    """Measure a membrane that checks each call against a list of methods."""
     plain, wrapped = Server("ours", folder), Server("membrane", folder)
     try:
         measures = {name: MEASURES[name] for name in ("sequential calls/s", "1,000 in flight calls/s")}
@@ -610,7 +610,7 @@ def membrane(report, folder):
 
 
 def profile(report, _folder):
-    """Where the time goes: both ends in one process, 1,000 in flight, by file."""
+    """Profile both ends in one process with 1,000 calls in flight, grouped by file."""
 
     async def main():
         async with memory(None, "") as (ping, blob, number, root):

@@ -1,9 +1,9 @@
-"""Snippets in fresh interpreters: `Node.run` beside `python -I` as a subprocess, and pyeryx if installed.
+"""Benchmark snippets in fresh interpreters: `Node.run` against a `python -I` subprocess and pyeryx.
 
-The kinds take turns, so that a busy machine disturbs all alike; compare the ratios. `memory` is the most that
-a process held which ran 20 at once with one kind alone, and what it holds then, where pages that are mapped
-several times count once. `neighbours` is what the snippets of 20 friendly users take, alone and beside
-hostile ones (`tests/sandbox/hostile_snippets.py`).
+pyeryx is included if it is installed. The variants alternate, so that background load affects all equally;
+compare the ratios. `memory` reports the peak and the final memory of a process that ran 20 concurrent
+snippets of one variant, counting shared pages once. `neighbours` measures the snippets of 20 well-behaved
+users, alone and alongside hostile ones (`tests/sandbox/hostile_snippets.py`).
 """
 
 import asyncio
@@ -44,7 +44,7 @@ async def in_a_process():
 
 
 def pyeryx():
-    """A function that runs the snippet with pyeryx; None where that is not installed."""
+    """Return a function that runs the snippet with pyeryx, or None if that is not installed."""
     if importlib.util.find_spec("eryx") is None:
         return None
     import eryx
@@ -65,7 +65,7 @@ def on(node):
 
 
 async def timed(kind, count):
-    """Milliseconds until all of them have ended."""
+    """Return the milliseconds until all `count` runs have ended."""
     began = time.perf_counter()
     outputs = await asyncio.gather(*(kind() for _ in range(count)))
     took = (time.perf_counter() - began) * 1000
@@ -74,7 +74,7 @@ async def timed(kind, count):
 
 
 async def settled(node):
-    """Wait until the interpreters on standby are ready again: they are not to slow the next kind's turn."""
+    """Wait until the standby interpreters are ready again, so that they do not slow the next variant."""
     while node._parts[2]._ahead.ready < STANDBY:
         await asyncio.sleep(0.001)
 
@@ -95,7 +95,7 @@ async def speed(report, parts, quick):
                     before = time.process_time()
                     took = await timed(kind, count)
                     await settled(ready) if name == READY else None
-                    if turn:  # the first one warms up
+                    if turn:  # the first round is a warm-up
                         times[name].append(took)
                         used[name].append((time.process_time() - before) * 1000 / count)
             base = OTHER if OTHER in kinds else PROCESS
@@ -104,12 +104,12 @@ async def speed(report, parts, quick):
                 ratio = median(values) / median(times[base])
                 note = f"{ratio:.2f} of {base}"
                 report.add(what, median(values), "ms", note=note)
-                if name != PROCESS and count == 1:  # which uses it elsewhere
+                if name != PROCESS and count == 1:  # a subprocess uses its CPU time elsewhere
                     report.add(f"{name}, processor time", median(used[name]), "ms")
 
 
 async def hold(name):
-    """Run many at once with one kind, and print the most memory that this process has held."""
+    """Run many concurrent snippets of one variant, and print this process's peak memory."""
     if name == OTHER:
         kind = pyeryx()
         await timed(kind, AT_ONCE)
@@ -118,7 +118,7 @@ async def hold(name):
         async with wetware.Node(standby=STANDBY if name == READY else 0) as node:
             await timed(on(node), AT_ONCE)
             await timed(on(node), AT_ONCE)
-    status = Path("/proc/self/status").read_text()  # getrusage has the most of the parent, too
+    status = Path("/proc/self/status").read_text()  # getrusage would include the parent's peak
     shares = Path("/proc/self/smaps_rollup").read_text()
     print(
         *(
@@ -140,7 +140,7 @@ def memory(report):
 
 
 async def neighbours(report, quick):
-    """The p99 of friendly snippets, alone and beside those that loop, fill the memory, print or hang."""
+    """Measure the p99 of normal snippets, alone and alongside ones that loop, fill memory, print or hang."""
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "sandbox"))
     from hostile_snippets import SNIPPETS
 
@@ -161,7 +161,7 @@ async def neighbours(report, quick):
                 number += HOSTILE
 
         alone, beside = [], []
-        for _ in range(2):  # by turns
+        for _ in range(2):  # alternate
             await asyncio.gather(*(friend(alone) for _ in range(AT_ONCE)))
             enemies = [asyncio.create_task(enemy(number)) for number in range(HOSTILE)]
             await asyncio.gather(*(friend(beside) for _ in range(AT_ONCE)))
@@ -235,7 +235,7 @@ found
 
 
 async def packages(report, quick):
-    """numpy and pandas, imported ahead, beside `python -I`; and operations beside native ones."""
+    """Compare preloaded numpy and pandas with `python -I`, and their operations with native ones."""
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "support"))
     import native_python
 

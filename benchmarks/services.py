@@ -1,18 +1,18 @@
-"""Services of a node: the capability store, calls through it, channels and HTTP, beside what everybody knows.
+"""Benchmark a node's capability store, calls through it, channels and HTTP against well-known baselines.
 
     python benchmarks/services.py [store] [calls] [channels] [http] [--json FILE] [--quick]
 
-A client calls a node (a process of its own on this machine, and so over a Unix socket), or through it a
-second one. By turns with it, and in the same way, one after the other and then several at a time:
+A client calls a node (a local subprocess, so over a Unix socket), or a second node through it. The baselines
+alternate with it, and all are measured first sequentially and then concurrently:
 
-- `redis-server` keeps bytes where the store keeps capabilities, and a list where a channel hands values over;
-- `nats-server` passes questions and answers between two clients, as the node does for what one has stored;
-- httpcore, a plain client of HTTP, asks the same web server from here.
+- `redis-server` stores bytes in place of capabilities, and uses a list in place of a channel;
+- `nats-server` relays requests and replies between two clients, as the node does for a stored capability;
+- httpcore, a plain HTTP client, calls the same web server from this process.
 
-Redis and NATS are asked by the libraries that programs use for them (redis-py, nats-py); what is not
-installed is left out. Of each way there is the processor time that a call takes all processes together, the
-least of the rounds: it says more than a rate where the machine has other work. "A message over TLS and back"
-is the least that a call to another machine can take: encrypted bytes between two event loops.
+Redis and NATS are called through their usual libraries (redis-py, nats-py), and are skipped if not installed.
+Each variant also reports the total CPU time per call of all processes in its best round, which is more
+reliable than a rate on a busy machine. "A message over TLS and back" is the lower bound for a call to another
+machine: encrypted bytes between two event loops.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ AT_ONCE = 32
 
 
 class Thing(BytecodeCache_Server):
-    """Something to be stored, and called."""
+    """A capability to store and call."""
 
     async def has(self, *, cid, context):
         return {"has": True}
@@ -51,7 +51,7 @@ Thing.__abstractmethods__ = frozenset()
 
 @contextlib.asynccontextmanager
 async def node(folder, name, *words):
-    """A node, and its first words."""
+    """Start a node, and provide it with its start-up message."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         *("-c", START, "start", "--json", "--meta", f"name={name}", *words),
@@ -67,7 +67,7 @@ async def node(folder, name, *words):
 
 
 async def rate(call, count, at_once):
-    """Calls a second, the median of how many milliseconds one takes, and microseconds of all processors."""
+    """Return the calls per second, the median latency in milliseconds, and the CPU microseconds."""
     pids = [os.getpid(), *children(os.getpid())]
     numbers = iter(range(count))
     took = []
@@ -85,7 +85,7 @@ async def rate(call, count, at_once):
 
 
 async def compare(report, what, ours, others, least, count, rounds):
-    """Measure all by turns; `others` are calls by what they are called, `least` is an empty one."""
+    """Measure all variants alternately. `others` maps names to calls, and `least` is an empty call."""
     for at_once, target in ((1, ">= 1"), (AT_ONCE, ">= 0.5")):
         ways = {name: partial(rate, call, count, at_once) for name, call in {"ours": ours, **others}.items()}
         if at_once == 1:
@@ -120,7 +120,7 @@ async def of_store(measure, there, kept, _provider, _asks):
 
 
 async def of_calls(measure, there, _kept, provider, asks):
-    """Another client has stored it at the same node."""
+    """Measure calls to a capability that another client has stored on the same node."""
     await provider.cap_store.set("thing", Thing())
     thing = await there.cap_store.get("thing", BytecodeCache)
 

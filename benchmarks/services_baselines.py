@@ -1,6 +1,6 @@
-"""What the services of a node are compared with: Redis, NATS, and a plain HTTP client.
+"""Baselines for a node's services: Redis, NATS, and a plain HTTP client.
 
-And with the least that they can take: a message there and back over such a connection.
+A bare round trip over the same kind of connection gives the lower bound.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ ECHO, WEB = PROGRAMS / "echo.py", PROGRAMS / "web.py"
 
 
 class Redis:
-    """Redis by the usual library."""
+    """A Redis client that uses redis-py."""
 
     def __init__(self, **where):
         from redis.asyncio import Redis as Client
@@ -40,14 +40,14 @@ class Redis:
 
 
 class Nats:
-    """NATS by the usual library."""
+    """A NATS client that uses nats-py."""
 
     def __init__(self, connection):
         self.connection = connection
 
     @classmethod
     async def at(cls, port, subject):
-        """A connection that answers what is asked of `subject`."""
+        """Open a connection that replies to requests on `subject`."""
         import nats as library
 
         connection = await library.connect(f"nats://127.0.0.1:{port}")
@@ -60,7 +60,7 @@ class Nats:
         return cls(connection)
 
     async def ask(self, content):
-        """A question to the other one of these, and its answer."""
+        """Send a request to the other client, and wait for its reply."""
         return (await self.connection.request("other", content)).data
 
     async def close(self):
@@ -69,11 +69,11 @@ class Nats:
 
 @contextlib.asynccontextmanager
 async def served(library, command):
-    """The port of a server, once it listens; None where it, or the library that asks it, is not installed.
+    """Start a server and provide its port, or None if it or its client library is not installed.
 
     Args:
-        library: the module.
-        command: gives the server's words for a port.
+        library: the client library's module.
+        command: returns the server's command line for a port.
     """
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
@@ -86,7 +86,7 @@ async def served(library, command):
     server = await asyncio.create_subprocess_exec(*words, stdout=quiet, stderr=quiet)
     try:
         while True:
-            with contextlib.suppress(ConnectionRefusedError):  # it has not begun to listen
+            with contextlib.suppress(ConnectionRefusedError):  # it is not listening yet
                 _, writer = await asyncio.open_connection("127.0.0.1", port)
                 writer.close()
                 break
@@ -99,7 +99,7 @@ async def served(library, command):
 
 @contextlib.asynccontextmanager
 async def redis(folder):
-    """Ways to ask a Redis that keeps nothing on disk."""
+    """Provide clients for a Redis server without persistence."""
     path = f"{folder}/redis.sock"
     words = ("--bind", "127.0.0.1", "--unixsocket", path, "--save", "", "--dir", folder)
     async with served("redis", lambda port: (REDIS, "--port", port, *words)) as port:
@@ -117,7 +117,7 @@ async def redis(folder):
 
 @contextlib.asynccontextmanager
 async def nats():
-    """Ways to ask, over a NATS server, somebody else."""
+    """Provide clients that send requests to another client through a NATS server."""
     async with served("nats", lambda port: (NATS, "-a", "127.0.0.1", "-p", port)) as port:
         if port is None:
             yield {}
@@ -130,7 +130,7 @@ async def nats():
 
 @contextlib.asynccontextmanager
 async def echo():
-    """A message of 100 bytes to another process and back: over TLS as nodes speak it, and nothing else."""
+    """Provide a 100-byte round trip to another process, over the same TLS as nodes use."""
     key, loop = ephemeral_key(), asyncio.get_running_loop()
     server = await asyncio.create_subprocess_exec(
         sys.executable, ECHO, str(key.peer), stdout=asyncio.subprocess.PIPE
@@ -156,7 +156,7 @@ async def echo():
 
 
 class Heard(asyncio.BufferedProtocol):
-    """Tells that something has come."""
+    """Signals that data has arrived."""
 
     def __init__(self):
         self.answer = None
@@ -171,7 +171,7 @@ class Heard(asyncio.BufferedProtocol):
 
 @contextlib.asynccontextmanager
 async def web():
-    """The port of a web server in a process of its own, and a plain client's `get`."""
+    """Start a web server subprocess, and provide its port and a plain client's `get`."""
     server = await asyncio.create_subprocess_exec(sys.executable, WEB, stdout=asyncio.subprocess.PIPE)
     try:
         port = int(await server.stdout.readline())

@@ -1,7 +1,7 @@
-"""Requests a second and their times: `ww run --serve` beside uvicorn, with the same application.
+"""Compare the throughput and latency of `ww run --serve` and uvicorn, with the same application.
 
-The servers take turns, so that a busy machine disturbs all alike; compare the ratios. The client is a process
-of its own and does as little as it can. `starlette` takes the application of examples/serving.
+The servers alternate, so that background load affects all equally; compare the ratios. The client is a
+minimal separate process. `starlette` uses the application in examples/serving.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ UVICORN = "uvicorn"
 
 
 class Asker(asyncio.Protocol):
-    """One connection, which asks again as soon as it has an answer."""
+    """A connection that sends the next request as soon as it has a response."""
 
     def __init__(self, request, times, until):
         self._request = request
@@ -49,7 +49,7 @@ class Asker(asyncio.Protocol):
             assert data.startswith(b"HTTP/1.1 200"), data
             head = data.index(b"\r\n\r\n") + 4
             length = re.search(rb"content-length: (\d+)", data, re.IGNORECASE)
-            self._size = head + int(length[1])  # dates and lengths are as long each time
+            self._size = head + int(length[1])  # every response has the same size
         self._have += len(data)
         if self._have >= self._size:
             self._have = 0
@@ -66,7 +66,7 @@ class Asker(asyncio.Protocol):
 
 
 async def load(port, path, connections, seconds):
-    """Requests a second, and the time of the slowest hundredth in milliseconds."""
+    """Return the requests per second, and the p99 latency in milliseconds."""
     times, loop = [], asyncio.get_running_loop()
     request = (
         f"GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nuser-agent: benchmark\r\naccept: */*\r\n\r\n".encode()
@@ -83,7 +83,7 @@ async def load(port, path, connections, seconds):
 
 @contextlib.contextmanager
 def server(command):
-    """A server as a process; its port."""
+    """Start a server subprocess and provide its port."""
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as child:
         try:
             said = ""

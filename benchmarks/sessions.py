@@ -1,10 +1,10 @@
-"""Saving, forking and going on with a session of 10 MB, beside pyeryx and `dill` with the same variables.
+"""Benchmark saving, forking and resuming a 10 MB session, against pyeryx and `dill` with the same variables.
 
-`dill` pickles in this program's own Python, and isolates nothing. pyeryx is compared where it is installed
-here, or where the environment variable ERYX_PYTHON names a Python that has it.
+`dill` pickles in this process, without isolation. pyeryx is included if it is installed here, or in the
+Python that ERYX_PYTHON names.
 
-`goes on` is how long a session waits until it has run its next snippet; what is kept is written meanwhile.
-Processor time is that of the whole program; on a busy machine it tells more.
+`goes on` is the time until a session has run its next snippet, while the snapshot is written in the
+background. CPU time covers the whole program, and is the better measure on a busy machine.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ print(json.dumps(times))
 
 
 async def ours(rounds):
-    """Milliseconds of each kind."""
+    """Return the milliseconds of each operation."""
     times = {name: [] for name in KINDS}
 
     async def begun(node, start):
@@ -67,7 +67,7 @@ async def ours(rounds):
                 assert (await python.run(STATE.format(number))).ok
                 began, used = time.perf_counter(), time.process_time()
                 saving = asyncio.create_task(python.save())
-                await asyncio.sleep(0)  # so that it is first
+                await asyncio.sleep(0)  # let it start first
                 assert (await python.run("len(table)")).value == 100_000
                 goes_on = (time.perf_counter() - began) * 1000, (time.process_time() - used) * 1000
                 saved = await saving
@@ -78,14 +78,14 @@ async def ours(rounds):
                 for fork in forks:
                     await fork.close()
                 row = *goes_on, whole, each, *await begun(node, saved), *await begun(node, str(saved))
-                if number:  # the first one warms up
+                if number:  # the first round is a warm-up
                     for kind, value in zip(times, row, strict=True):
                         times[kind].append(value)
     return times
 
 
 def pickled(rounds):
-    """The same variables with `dill`; None where that is not installed."""
+    """Measure the same variables with `dill`. Return None if it is not installed."""
     if importlib.util.find_spec("dill") is None:
         return None
     import dill
@@ -105,7 +105,7 @@ def pickled(rounds):
 
 
 def eryx(rounds):
-    """The same with pyeryx; None where that is not installed."""
+    """Measure the same with pyeryx. Return None if it is not installed."""
     python = os.environ.get("ERYX_PYTHON") or (sys.executable if importlib.util.find_spec("eryx") else "")
     if not python:
         return None

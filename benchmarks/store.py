@@ -1,12 +1,12 @@
-"""The store of a cluster beside etcd: puts, reads, transactions, watches, and the loss of the leader.
+"""Benchmark the key-value store against etcd: puts, reads, transactions, watches and leader failover.
 
-Three nodes in processes of their own on this machine, each with a copy on disk, and etcd's three on the same
-disk, where it is on PATH (Debian: etcd-server). Compiled clients (Go: `programs/client/`) ask the leader of
-each, over one connection, by turns, a second each. Figures are the median of the turns, the ratio that of the
-rounds' ratios. Processor time is that of the three servers together: other work on the machine changes it
-less than a rate.
+Three nodes run as local processes, each with a replica on disk. If etcd is on the PATH (Debian: etcd-server),
+three etcd members use the same disk. Compiled Go clients (`programs/client/`) call each leader over one
+connection, alternating every second. Figures are the median of the rounds, and the ratio is the median of the
+per-round ratios. CPU time is the total of the three servers, and depends less on background load than a rate
+does.
 
-`large` measures a store of a million keys in 1 GiB: its start, and a snapshot while it is written to.
+`large` measures a 1 GiB store with a million keys: its start-up, and a snapshot under write load.
 """
 
 import asyncio
@@ -50,7 +50,7 @@ WORK = (
 
 
 class Nodes:
-    """Three nodes of a cluster, whose data lies in a folder."""
+    """Three nodes of a cluster with their data in one folder."""
 
     def __init__(self, folder):
         self.folder = folder
@@ -66,7 +66,7 @@ class Nodes:
             )  # fmt: skip
 
     async def leader(self):
-        """The node that leads, once all are up and three vote."""
+        """Wait until all nodes are up and three are voters, and return the leader."""
         while True:
             told = {}
             for name, process in self.processes.items():
@@ -86,7 +86,7 @@ class Nodes:
 
 @contextlib.asynccontextmanager
 async def nodes():
-    """Three nodes that vote, with the first key written."""
+    """Provide three voting nodes, with the first key written."""
     (ROOT / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         started = Nodes(Path(name))
@@ -106,10 +106,10 @@ async def reach(vat, started, name):
 
 
 async def ask(pids, seconds, *command):
-    """Have the compiled client ask for so many seconds.
+    """Run the compiled client for `seconds`.
 
-    Returns the answers a second, the p50 in milliseconds, and the microseconds of a processor that these
-    processes, the servers, took for each.
+    Returns the responses per second, the p50 in milliseconds, and the CPU microseconds per response of the
+    server processes `pids`.
     """
     before = processor_time(pids)
     process = await asyncio.create_subprocess_exec(
@@ -123,7 +123,7 @@ async def ask(pids, seconds, *command):
 
 
 async def beside(report, quick):
-    """All kinds of requests, to the leaders of both groups by turns."""
+    """Send each kind of request to the leaders of both groups alternately."""
     rounds, seconds = (3, 0.7) if quick else (9, 1.0)
     client = await asyncio.to_thread(go_client)
     if client is None:
@@ -164,13 +164,13 @@ async def beside(report, quick):
 
 
 async def failover(report, quick):
-    """From the end of the leader's process to the first write that another node acknowledges."""
+    """Measure the time from the leader's exit to the first write that another node acknowledges."""
     times = []
     async with nodes() as started, Vat() as vat:
         for _ in range(3 if quick else 10):
             leader = await started.leader()
             other = next(name for name in started.processes if name != leader)
-            for name in started.processes:  # all have found each other again
+            for name in started.processes:  # wait until all nodes have reconnected
                 store = await reach(vat, started, name)
                 await store.put("before", "1")
             store = await reach(vat, started, other)
@@ -190,11 +190,11 @@ async def failover(report, quick):
 
 
 async def large(report, quick):
-    """A store of a million keys, or a tenth of that: its start, its memory, and a snapshot."""
+    """Measure start-up, memory and a snapshot of a store with a million keys (a tenth if `quick`)."""
     count = 100_000 if quick else 1_000_000
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         making = multiprocessing.get_context("fork").Process(target=fill, args=(Path(name), count))
-        making.start()  # apart, as its memory does not count
+        making.start()  # in a subprocess, so that its memory is not counted
         making.join()
         began, worked = time.perf_counter(), time.process_time()
         log = DurableLog.open(name)
@@ -219,7 +219,7 @@ async def large(report, quick):
 
 
 def fill(folder, count):
-    """Make the log of a member whose snapshot has so many keys, with a KiB each."""
+    """Create a member's log whose snapshot has `count` keys of 1 KiB each."""
     rows = {key(at): ROW.pack(at + 1, at + 1, 0) + os.urandom(16) * 63 for at in range(count)}
     sessions = Sessions().snapshot()
     head = struct.pack("<8sQ", b"wwstate\x01", len(sessions)) + sessions
@@ -234,11 +234,11 @@ def key(number):
 
 
 async def nobody(_):
-    """The look-up of a group of one."""
+    """Find no peer, because the group has one member."""
 
 
 def memory():
-    """The memory of this process now, and at most, in MiB."""
+    """Return this process's current and peak memory, in MiB."""
     lines = Path("/proc/self/status").read_text().splitlines()
     found = {line.partition(":")[0]: line.split()[1] for line in lines if line.startswith("Vm")}
     return int(found["VmRSS"]) / 1024, int(found["VmHWM"]) / 1024

@@ -1,9 +1,9 @@
-"""Encoding and decoding of messages: this library and pycapnp (C++), in one run.
+"""Compare message encoding and decoding in this library and in pycapnp (C++).
 
     python benchmarks/wire.py [--json FILE] [--quick]
 
-The two take turns; each figure is the median of the rounds, the ratio that of the rounds' ratios. One above 1
-means that this library is faster.
+The two alternate. Each figure is the median of the rounds, and the ratio is the median of the per-round
+ratios. A ratio above 1 means that this library is faster.
 """
 
 import sys

@@ -1,14 +1,15 @@
-"""Jobs that a cluster keeps, beside tasks of Celery with redis-server.
+"""Benchmark durable jobs against Celery tasks with redis-server.
 
     python benchmarks/work.py [--quick]         # the extra `bench`, and Debian's redis-server
 
-Each job gets a number and returns its double. A job of ours runs in a sandbox of its own; Celery's tasks run
-in its processes as they are, or, to be apart from each other, in a subprocess each. The kinds take turns on
-the same processors, with as many workers each; compare the ratios. Jobs are on disk in one copy; Redis writes
-its log once a second.
+Each job doubles a number. Our jobs each run in their own sandbox. Celery's tasks run either directly in its
+worker processes or, for isolation, in one subprocess each. The variants alternate on the same CPUs with the
+same number of workers; compare the ratios. Jobs are stored on disk with one replica; Redis writes its log
+once per second.
 
-Then the node and the worker that are at work are killed while another one is there: the time until what they
-had begun is begun again. Celery's takes its visibility timeout, an hour by default, which is shortened here.
+Then a busy node and a busy Celery worker are killed while another is available, and the time until their work
+restarts is measured. Celery waits for its visibility timeout, which defaults to an hour and is shortened
+here.
 """
 
 import asyncio
@@ -31,9 +32,9 @@ START = "from wetware.cli.main import main; main()"
 WORKERS = 2 * (os.cpu_count() or 1)
 JOBS, ROUNDS = 400, 7
 OURS, APART, PLAIN = "jobs of a cluster", "Celery, a subprocess a task", "Celery, plain tasks"
-PATIENCE = 60
+TIMEOUT_SECONDS = 60
 VISIBLE = 5
-"""Seconds after which Redis gives a task to another worker."""
+"""Seconds after which Redis redelivers a task to another worker."""
 TASKS = f"""
 import subprocess, sys, time
 from celery import Celery
@@ -61,12 +62,12 @@ def slow(path):
 
 
 def started(command, **more):
-    """A process with a group of its own, to be ended whole."""
+    """Start a process in its own process group, so that the whole group can be killed."""
     return subprocess.Popen(command, start_new_session=True, stderr=subprocess.DEVNULL, **more)
 
 
 def processor_time(processes):
-    """The processor time of this process, and of the groups of others with all that have ended in them."""
+    """Return the CPU time of this process and of the others' process groups, including exited members."""
     groups, ticks = {process.pid for process in processes}, 0
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):
@@ -83,7 +84,7 @@ def ended(process):
 
 
 class Celery:
-    """Redis and a worker on loopback, in a folder of their own."""
+    """Redis and a Celery worker on loopback, in their own folder."""
 
     def __init__(self, folder):
         with socket.socket() as free:
@@ -106,18 +107,18 @@ class Celery:
         return started([sys.executable, *words.split()], cwd=self._folder, stdout=subprocess.DEVNULL)
 
     def run(self, task, numbers):
-        """The results of a task for each number."""
+        """Run a task for each number, and return the results."""
         asked = [task.delay(number) for number in numbers]
         return [each.get(timeout=600) for each in asked]
 
     def close(self):
-        """End both."""
+        """Stop Redis and the workers."""
         ended(self.worker)
         ended(self.redis)
 
 
 def node(folder, name):
-    """A node with a data directory, as a process of its own."""
+    """Start a node with a data directory, as a subprocess."""
     env = {**os.environ, "WW_RUNTIME": str(folder), "WW_DATA": f"{folder}/data", "WW_NS": "benchmark"}
     command = [sys.executable, "-c", START, "start", "--json", "--no-multicast", "--data", f"{folder}/{name}"]
     process = started(command, env=env, stdout=subprocess.PIPE)
@@ -126,7 +127,7 @@ def node(folder, name):
 
 
 async def jobs_done(jobs, numbers):
-    """The results of jobs for each number."""
+    """Run a job for each number, and return the results."""
     await jobs.use("item * 2")
     await jobs.add({str(number): number for number in numbers})
     found = [done.value async for done in jobs.results()]
@@ -135,7 +136,7 @@ async def jobs_done(jobs, numbers):
 
 
 async def after_a_killed_node(client, nodes):
-    """Kill one of three nodes that have begun jobs; the seconds until another one begins what that had."""
+    """Kill one of three nodes that are running jobs. Return the seconds until its work restarts elsewhere."""
     jobs = await client.jobs("slow")
     await jobs.use("import time\ntime.sleep(5)", tries=9)
     await jobs.add([str(number) for number in range(2 * WORKERS)])
@@ -152,23 +153,23 @@ async def after_a_killed_node(client, nodes):
 
 
 def after_a_killed_worker(celery, folder):
-    """The same with a worker of Celery, while another one is there."""
+    """Measure the same for a Celery worker, while another one is available."""
     told = Path(folder, "told")
     celery.tasks.slow.delay(str(told))
     while not told.exists():
         time.sleep(0.01)
     other = celery.work()
-    time.sleep(5)  # it starts
+    time.sleep(5)  # let it start
     began = time.time()
     ended(celery.worker)
     celery.worker = other
-    while len(told.read_text().splitlines()) < 2 and time.time() - began < PATIENCE:
+    while len(told.read_text().splitlines()) < 2 and time.time() - began < TIMEOUT_SECONDS:
         time.sleep(0.01)
     return time.time() - began
 
 
 async def rates_of(client, celery, nodes, count, rounds, report):
-    """Jobs in a second and the processor time of each, by turns."""
+    """Measure jobs per second and CPU time per job, alternating between the variants."""
     jobs = await client.jobs("doubles")
     kinds = {
         OURS: lambda numbers: jobs_done(jobs, numbers),
@@ -179,7 +180,7 @@ async def rates_of(client, celery, nodes, count, rounds, report):
     processes = [*nodes, celery.worker, celery.redis]
     for turn in range(rounds + 1):
         for name, do in kinds.items():
-            numbers = range(count if turn else 20)  # the first turn makes all ready
+            numbers = range(count if turn else 20)  # the first round is a warm-up
             began, used = time.perf_counter(), processor_time(processes)
             assert sorted(await do(numbers)) == [2 * number for number in numbers]
             if turn:
@@ -207,10 +208,10 @@ async def main():
                 if "loss" in chosen.parts:
                     nodes += [node(folder, "two"), node(folder, "three")]
                     await client.queues()
-                    await asyncio.sleep(15)  # all three have a copy of the store
+                    await asyncio.sleep(15)  # wait until all three have a replica of the store
                     report.add(f"until work goes on: {OURS}", await after_a_killed_node(client, nodes), "s")
                     taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
-                    note = "given up" if taken >= PATIENCE else ""
+                    note = "given up" if taken >= TIMEOUT_SECONDS else ""
                     report.add(
                         f"until work goes on: Celery, visibility timeout {VISIBLE} s", taken, "s", note=note
                     )

@@ -1,6 +1,6 @@
-"""A guest that takes the time of calls to its host, and of the stream alone.
+"""A guest that times calls to its host, and the raw stream.
 
-Arguments: what, and how many. Prints p50 and p99 in µs, and the rate.
+Its arguments are the measurement and a count. It prints p50 and p99 in µs, and the rate.
 """
 
 import asyncio
@@ -48,7 +48,7 @@ async def fetch(count):
 
 
 async def together(count):
-    """Begin when the host says so."""
+    """Start calling when the host signals."""
     from wetware.guest import connect
     from wetware.schema.process_capnp import BytecodeCache
 
@@ -95,7 +95,7 @@ async def raw(count):
     times = []
     clock = time.perf_counter_ns
     start = clock()
-    message = bytes(88)  # as long as a call
+    message = bytes(88)  # the size of a call
     for _ in range(count):
         began = clock()
         stream.came = loop.create_future()

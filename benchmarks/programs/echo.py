@@ -1,4 +1,4 @@
-"""Sends back what its one caller says over TLS, as nodes speak it; it prints its port and its peer id."""
+"""An echo server for one client, with the same TLS as nodes use. It prints its port and its peer id."""
 
 import asyncio
 import sys

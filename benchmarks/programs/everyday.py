@@ -1,4 +1,4 @@
-"""Six programs as agents write them; `run(NAME, SIZE)` returns a number that depends on all they do."""
+"""Six programs typical of agents. `run(NAME, SIZE)` returns a number that depends on all their work."""
 
 import json
 import re
@@ -8,7 +8,7 @@ PLACES = ("Ghent", "Porto", "Turku", "Split", "Cork", "Lund", "Graz")
 
 
 def integers(size):
-    """The longest of Collatz's sequences."""
+    """Find the longest Collatz sequence."""
     longest = 0
     for start in range(1, size):
         number, steps = start, 0
@@ -21,7 +21,7 @@ def integers(size):
 
 
 def strings(size):
-    """Counted and joined words."""
+    """Count and join words."""
     counts = {}
     for number in range(size):
         word = f"{PLACES[number % 7].lower()}-{number % 211}"
@@ -33,7 +33,7 @@ def strings(size):
 
 
 def documents(size):
-    """Records that are written as JSON, and read again."""
+    """Encode records as JSON, and decode them."""
     records = [
         {"id": n, "place": PLACES[n % 7], "price": n / 8, "sizes": [n, n + 1], "sold": n % 3 == 0, "by": None}
         for n in range(250)
@@ -46,7 +46,7 @@ def documents(size):
 
 
 def patterns(size):
-    """Fields of a log, found and replaced."""
+    """Find and replace fields in a log."""
     line = "host-{0} - [2026-03-{1:02}T09:14:{0:02}] GET /shop/{2}?page={0} 200 {3}\n"
     log = "".join(line.format(n, n % 28 + 1, PLACES[n % 7], n * 37) for n in range(60))
     fields = re.compile(
@@ -60,7 +60,7 @@ def patterns(size):
 
 
 def ordering(size):
-    """Rows that are sorted by one column, by two, and by themselves."""
+    """Sort rows by one column, by two, and in natural order."""
     rows, state = [], 7
     for _ in range(3000):
         state = state * 48271 % 2147483647
@@ -87,7 +87,7 @@ class Account:
 
 
 def objects(size):
-    """Accounts that pay each other."""
+    """Transfer money between accounts."""
     accounts = [Account(place, 100) for place in PLACES]
     refused = 0
     for number in range(size):

@@ -1,4 +1,4 @@
-"""The smallest ASGI application: what is measured is the server. `/busy` computes for a while."""
+"""A minimal ASGI application, for measuring the server. `/busy` is CPU-bound."""
 
 
 async def app(scope, receive, send):

@@ -1,8 +1,8 @@
-"""One side of `peers.py`, in a process of its own: obeys lines on its standard input, answers each with one.
+"""A subprocess of `peers.py` that reads commands from standard input and answers each with one line.
 
     python side.py ours|system|cluster|nats-server PORT|nats-client PORT
 
-Times are microseconds, sizes bytes, rates calls a second.
+Times are in microseconds, sizes in bytes, and rates in calls per second.
 """
 
 import asyncio
@@ -43,7 +43,7 @@ def figures(times):
 
 
 def own_memory(pid="self"):
-    """Bytes of a process: its share of all pages."""
+    """Return a process's proportional set size in bytes."""
     text = Path(f"/proc/{pid}/smaps_rollup").read_text()
     return next(int(line.split()[1]) * 1024 for line in text.splitlines() if line.startswith("Pss:"))
 
@@ -90,7 +90,7 @@ async def ours():
 
 
 async def cluster():
-    """Two nodes, as processes of their own; this one is a client of the first."""
+    """Start two nodes as subprocesses, and connect to the first as a client."""
     from node_fleet import Fleet
 
     from wetware.cluster.keys.key_file import ephemeral_key

@@ -1,9 +1,9 @@
-"""A node that keeps a copy of its cluster's store, for `benchmarks/store.py`.
+"""A node with a replica of the key-value store, for `benchmarks/store.py`.
 
     store_node.py FOLDER NAME
 
-Its store can be reached at FOLDER/NAME.sock without a login. Each line of its standard input is answered with
-the number of voters, and 1 if this node leads them; the end of its input ends it.
+It serves the store at FOLDER/NAME.sock without a login. For each line of standard input, it prints the number
+of voters, and 1 if this node is the leader. It exits at the end of its input.
 """
 
 import asyncio

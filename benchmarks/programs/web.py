@@ -1,4 +1,4 @@
-"""A web server that answers everything with one small page, as fast as it can; it prints its port."""
+"""A minimal web server that returns one small page for every request. It prints its port."""
 
 import asyncio
 

@@ -1,9 +1,9 @@
-"""Two services on a cluster of three nodes, supervised: one node is killed, and what ran there moves on.
+"""Supervise two services on a three-node cluster, kill a node, and watch its processes fail over.
 
     python examples/cluster/supervised.py
 
-`api` needs `store`: when `store` ends, `api` is started again after it (rest-for-one). Each runs on whichever
-node says `role=worker` and is the least loaded.
+`api` depends on `store`: when `store` ends, both restart in order (rest-for-one). Each runs on the least
+loaded node that has the label `role=worker`.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ SLEEPER = Path(__file__).parent / "sleeper.wat"
 
 
 async def start_node(runtime: str, role: str) -> tuple[dict[str, str], asyncio.subprocess.Process]:
-    """`ww start` in a process of its own; the first line of its log says who and where it is."""
+    """Run `ww start` as a subprocess. Its first log line gives the node's identity and address."""
     node = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", "from wetware.cli.main import main; main()"),
         *("start", "--json", "--meta", f"role={role}"),
@@ -42,7 +42,7 @@ async def end(node: asyncio.subprocess.Process) -> None:
 
 
 async def runs_again(supervisor: Supervisor, name: str, but: object) -> None:
-    """Wait until another process than `but` runs under this name."""
+    """Wait until a process other than `but` runs under this name."""
     while supervisor.running.get(name) in (None, but):  # noqa: ASYNC110 - short, and of no interest here
         await asyncio.sleep(0.05)
 

@@ -1,9 +1,9 @@
-"""Three nodes on this machine, a program on each through one of them, what runs where, and a clean end.
+"""Start three local nodes, run a program on each through one of them, list the processes, and shut down.
 
     python examples/cluster/three_nodes.py [PROGRAM]
 
-It does what you would do in four terminals, and shows each command. The nodes meet in a directory of their
-own, so that they do not mix with those that you run.
+This does what you would do in four terminals, and prints each command. The nodes use a separate runtime
+directory, so they do not join your other nodes.
 """
 
 import contextlib
@@ -18,12 +18,12 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent.parent
 WW = [sys.executable, "-c", "from wetware.cli.main import main; main()"]
-PATIENCE = 60.0
-"""Seconds for what takes one or two."""
+TIMEOUT_SECONDS = 60.0
+"""A generous timeout for steps that normally take a second or two."""
 
 
 class Node:
-    """`ww start`, in a process of its own."""
+    """A `ww start` subprocess."""
 
     def __init__(self, env: dict[str, str], *words: str) -> None:
         say("ww start", *words)
@@ -56,11 +56,11 @@ class Node:
             self._some.notify_all()
 
     def wait_for(self, others: int) -> None:
-        """Wait until it has started, and has seen so many others."""
+        """Wait until the node has started and has discovered `others` peers."""
         with self._some:
             there = self._some.wait_for(
                 lambda: self.process.poll() is not None or (self.peer and len(self.joined) >= others),
-                PATIENCE,
+                TIMEOUT_SECONDS,
             )
         if not there or self.process.poll() is not None:
             self._errors.seek(0)
@@ -68,10 +68,10 @@ class Node:
             raise SystemExit(f"a node did not start, or did not find the others\n{log}")
 
     def stop(self) -> int:
-        """End it as Ctrl-C does: processes are ended, the others told. Its exit code."""
+        """Stop the node gracefully, as Ctrl-C does, and return its exit code."""
         self.process.terminate()
         try:
-            code = self.process.wait(PATIENCE)
+            code = self.process.wait(TIMEOUT_SECONDS)
         except subprocess.TimeoutExpired:
             self.process.kill()
             code = self.process.wait()
@@ -86,7 +86,7 @@ def say(*words: str) -> None:
 
 
 def ww(env: dict[str, str], *words: str) -> str:
-    """Run `ww`, show what it says, and return that."""
+    """Run `ww`, and print and return its output."""
     say("ww", *words)
     done = subprocess.run(  # noqa: S603 - this is what a user would type
         [*WW, *words], env=env, stdout=subprocess.PIPE, text=True, check=False
@@ -98,7 +98,7 @@ def ww(env: dict[str, str], *words: str) -> str:
 
 
 def main(program: str) -> int:
-    """Show it all."""
+    """Run the demonstration."""
     spin = str(HERE / "spin.wat")
     with tempfile.TemporaryDirectory(prefix="ww-") as folder, contextlib.ExitStack() as nodes:
         env = {

@@ -1,12 +1,12 @@
-"""Crawl the web with equal workers on all nodes of a cluster, which agree by Raft on who fetches what.
+"""Crawl the web with identical workers on all nodes of a cluster, which divide the work using Raft.
 
     python examples/crawler/crawl.py http://www.site.test/ --workers 3 --delay 0
 
-Each node is to grant HTTP, and a volume for the results:
+Each node must grant HTTP and a volume for the results:
 `ww start --http '*.site.test=127.0.0.1:8080' --volume results=DIR`.
 
-This program starts the workers, shows how far they are, and fetches what they have found. It may be ended at
-any time: the workers go on, and `--attach` takes up a crawl again.
+This program starts the workers, shows their progress, and downloads the results. You can stop it at any time:
+the workers continue, and `--attach` reconnects to the crawl.
 """
 
 import argparse
@@ -32,17 +32,17 @@ SEATS = "workers.json"
 _WIDE = 30
 _FINDING = 60.0
 _PAUSE = 2.0
-"""Seconds between two lines where they go to no terminal."""
+"""Seconds between progress lines if the output is not a terminal."""
 
 
 class Display:
-    """Shows how far a crawl is: on a terminal in place of what was shown last, else now and then."""
+    """Shows a crawl's progress: updated in place on a terminal, and periodically otherwise."""
 
     def __init__(self) -> None:
         self._next = 0.0
 
     def show(self, progress: Progress) -> None:
-        """Show it."""
+        """Display the progress."""
         if sys.stdout.isatty():
             print(f"\r\x1b[K{in_words(progress)}", end="" if progress.left else "\n", flush=True)
         elif time.monotonic() >= self._next or not progress.left:
@@ -51,7 +51,7 @@ class Display:
 
 
 def in_words(progress: Progress) -> str:
-    """One line."""
+    """Format the progress as one line."""
     done = progress.known - progress.left
     filled = _WIDE * done // max(progress.known, 1)
     heard = [f"{place} {fetched}{' lost' * lost}" for place, fetched, lost in progress.workers if place]
@@ -60,10 +60,10 @@ def in_words(progress: Progress) -> str:
 
 
 async def begin(job: Job, workers: int, out: Path, peers: Sequence[str] = (), nodes: int = 1) -> str:
-    """Start a crawl, and note in the folder `out` who works on it; the peer id of the node that was asked.
+    """Start a crawl, record its workers in the folder `out`, and return the contacted node's peer id.
 
-    Any node will do: one that this user runs on this machine, or the first of `peers` that answers. It has
-    time to find `nodes` of them: those that have just been started may not know each other yet.
+    Connects to one of this user's local nodes, or to the first of `peers` that responds. Waits for it to
+    discover `nodes` nodes, because newly started ones may not know each other yet.
     """
     program = build(ROOT / "build" / "crawler.pyz")
     async with connect(peers) as client:
@@ -78,16 +78,16 @@ async def begin(job: Job, workers: int, out: Path, peers: Sequence[str] = (), no
 
 
 async def attach(out: Path, shown: Callable[[Progress], object], peers: Sequence[str] = ()) -> Path:
-    """Follow the crawl of a folder to its end, and fetch its results; the path of the database.
+    """Follow the crawl recorded in `out` until it ends, download its results, and return the database path.
 
-    It goes on through another node when the one that was reached is lost.
+    Fails over to another node if the connection is lost.
     """
     seats = [Seat(**seat) for seat in json.loads((out / SEATS).read_text(encoding="utf-8"))]
     last = None
     while True:
         async with connect(
             peers, reconnect=False
-        ) as client:  # what is followed is asked for anew after a loss
+        ) as client:  # after a connection loss, the workers are looked up again
             try:
                 async for progress in follow(client, seats):
                     if progress != last:
@@ -96,7 +96,7 @@ async def attach(out: Path, shown: Callable[[Progress], object], peers: Sequence
                 if await fetch_results(client, seats, out / "crawl.sqlite"):
                     return out / "crawl.sqlite"
                 told = await last_words(client, seats)
-            except BrokenError:  # the node that was reached is lost: another one will do
+            except BrokenError:  # the connected node is lost: retry through another one
                 continue
         raise SystemExit(f"no worker has ended as it should; `ww logs PID@NODE` shows all of it:\n{told}")
 

@@ -1,8 +1,8 @@
-"""Three nodes crawl a site on this machine; one of them is killed on the way, and nothing is missing.
+"""Crawl a local site with three nodes, kill one of them midway, and check that no page is missing.
 
     python examples/crawler/demo.py [--pages 2400] [--out build/crawl]
 
-It leaves the results as a database, in two other forms, and as two pictures.
+The results are written as a database, in two export formats, and as two charts.
 """
 
 import argparse
@@ -49,10 +49,10 @@ async def node(name: str, folder: Path, grant: str) -> asyncio.subprocess.Proces
 
 
 class Killer:
-    """Kills a node when a third of the pages is there.
+    """Kills a node when a third of the pages have been fetched.
 
     Attributes:
-        killed: when, by the node's name.
+        killed: the time of the kill, by node name.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, pages: int) -> None:
@@ -62,7 +62,7 @@ class Killer:
         self.killed: dict[str, float] = {}
 
     def see(self, progress: Progress) -> None:
-        """Show how far the crawl is."""
+        """Show the progress, and kill the node when it is due."""
         self._display.show(progress)
         if not self.killed and progress.known - progress.left > self._pages // 3:
             self.killed[KILLED] = time.time()
@@ -71,7 +71,7 @@ class Killer:
 
 
 def judge(truth: Truth, server: Server, database: Path) -> bool:
-    """Compare what was found with what there is."""
+    """Compare the crawl's results with the site's actual pages."""
     with contextlib.closing(sqlite3.connect(database)) as results:
         found = {url for (url,) in results.execute("SELECT url FROM pages WHERE status = 200")}
         links = set(
@@ -94,7 +94,7 @@ async def main(pages: int, out: Path) -> bool:
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for variable in [name for name in os.environ if name[:3] == "WW_" and name != "WW_CACHE"]:
-            del os.environ[variable]  # nothing that is set for other nodes of this user
+            del os.environ[variable]  # ignore the settings for this user's other nodes
         os.environ |= {"WW_RUNTIME": str(folder / "run"), "WW_DATA": str(folder / "data")}
         program = build(ROOT / "build" / "crawler.pyz")
         have_interpreter(program)
@@ -113,7 +113,7 @@ async def main(pages: int, out: Path) -> bool:
 
 
 async def end(process: asyncio.subprocess.Process) -> None:
-    """End a node."""
+    """Stop a node."""
     with contextlib.suppress(ProcessLookupError):
         process.terminate()
     await process.communicate()

@@ -1,4 +1,4 @@
-"""The results in other forms: GraphML for programs that draw graphs, and JSON Lines, a page each.
+"""Export the results as GraphML, for graph tools, and as JSON Lines with one page per line.
 
 python examples/crawler/export.py build/crawl/crawl.sqlite
 """
@@ -25,7 +25,7 @@ WHERE status IS NOT NULL ORDER BY source, target
 
 
 def graphml(database: sqlite3.Connection) -> Iterator[str]:
-    """The pages that were asked for, and the links between them."""
+    """Yield GraphML for the requested pages and the links between them."""
     yield '<?xml version="1.0" encoding="UTF-8"?>\n<graphml xmlns="http://graphml.graphdrawing.org/xmlns">\n'
     for name, kind in _FIELDS.items():
         yield f'<key id="{name}" for="node" attr.name="{name}" attr.type="{kind}"/>\n'
@@ -42,7 +42,7 @@ def graphml(database: sqlite3.Connection) -> Iterator[str]:
 
 
 def json_lines(database: sqlite3.Connection) -> Iterator[str]:
-    """Each page that was asked for, with the URLs of all that it leads to."""
+    """Yield a JSON line for each requested page, with the URLs that it links to."""
     targets = "SELECT url FROM links JOIN pages ON target = number WHERE source = ? ORDER BY target"
     for number, *values in database.execute(_PAGES).fetchall():
         links = [url for (url,) in database.execute(targets, (number,))]
@@ -51,7 +51,7 @@ def json_lines(database: sqlite3.Connection) -> Iterator[str]:
 
 
 def export(path: Path) -> list[Path]:
-    """Write both beside a database; their paths."""
+    """Write both exports next to a database, and return their paths."""
     written = []
     with closing(sqlite3.connect(path)) as database:
         for suffix, write in ((".graphml", graphml), (".jsonl", json_lines)):

@@ -1,4 +1,4 @@
-"""What a crawl looks like: the tree of links by which pages were found, and pages over time; plain SVG.
+"""Draw a crawl as SVG: the tree of links through which pages were found, and pages over time.
 
 python examples/crawler/pictures.py build/crawl/crawl.sqlite
 """
@@ -25,12 +25,12 @@ path.killed { stroke: #d00; stroke-width: 2 }
 line { stroke: #bbb }
 """
 _LETTER: Final = 9
-"""Pixels that a letter takes at the most, on average."""
+"""An upper bound for the average width of a character, in pixels."""
 _ROW: Final = 22
 
 
 def _places(database: sqlite3.Connection) -> dict[str, str]:
-    """The nodes' colours, by their names."""
+    """Return the colour of each node, by name."""
     names = [name for (name,) in database.execute("SELECT DISTINCT place FROM workers ORDER BY place")]
     return {name: _COLOURS[number % len(_COLOURS)] for number, name in enumerate(names)}
 
@@ -43,12 +43,12 @@ def _svg(width: int, height: int, parts: Iterator[str]) -> str:
 
 
 def _legend(title: str, entries: Mapping[str, str], width: int) -> tuple[int, list[str]]:
-    """What stands above a picture, in as many rows as it needs: their height, and their parts.
+    """Lay out a title and a legend in as many rows as needed. Return the height and the SVG elements.
 
     Args:
-        title: of the picture.
-        entries: their colours, by their texts.
-        width: of the picture.
+        title: the chart's title.
+        entries: the colour of each label.
+        width: the chart's width.
     """
     x, y = _ROW, 2 * _ROW
     parts = [f'<text x="{x - 6}" y="{_ROW}">{escape(title)}</text>']
@@ -76,7 +76,7 @@ SELECT pages.number, place, (
 
 
 def graph(database: sqlite3.Connection, size: int = 1000) -> str:
-    """Each page in the colour of its node, as far from the middle as links lead to it."""
+    """Draw each page in its node's colour, at a radius that depends on its link depth."""
     colours = _places(database)
     places: dict[int, str] = {}
     below: dict[int | None, list[int]] = defaultdict(list)
@@ -90,7 +90,7 @@ def graph(database: sqlite3.Connection, size: int = 1000) -> str:
 
     def at(number: int) -> tuple[float, float]:
         depth, angle = points[number]
-        # the circles come closer: some webs have no end
+        # Outer rings are closer together, because some sites are infinitely deep.
         radius = (size / 2 - 10) * (1 - _NARROWER**depth) / (1 - _NARROWER**deepest)
         return size / 2 + radius * math.cos(angle), top + size / 2 + radius * math.sin(angle)
 
@@ -109,7 +109,7 @@ def graph(database: sqlite3.Connection, size: int = 1000) -> str:
 
 
 def _radial(below: Mapping[int | None, list[int]]) -> dict[int, tuple[int, float]]:
-    """The distance and angle of each page of a forest: it has as much of the circle as pages end below it."""
+    """Return the depth and angle of each page in a forest. Its sector is proportional to its leaves."""
     order: list[int] = []
     found = list(below.get(None, ()))
     while found:
@@ -137,14 +137,14 @@ def _radial(below: Mapping[int | None, list[int]]) -> dict[int, tuple[int, float
     return points
 
 
-# --- the time ---
+# --- the timeline ---
 def timeline(database: sqlite3.Connection, killed: Mapping[str, float], width: int = 1000) -> str:
-    """Pages for each half second, by the node that has fetched them, and when nodes were killed.
+    """Draw the pages fetched per half second by each node, and mark when nodes were killed.
 
     Args:
         database: the results.
-        killed: when, in seconds since 1970, by the nodes' names.
-        width: of the picture.
+        killed: the time of each kill in seconds since the epoch, by node name.
+        width: the chart's width.
     """
     colours = _places(database)
     rows = database.execute(
@@ -179,7 +179,7 @@ def timeline(database: sqlite3.Connection, killed: Mapping[str, float], width: i
             where = f'x="{left + 2 * second * wide:.1f}" y="{top + high + 20}" text-anchor="middle"'
             yield f'<text class="grey" {where}>{second} s</text>'
         said = []
-        for row, (place, at) in enumerate(killed.items()):  # each text has a row of its own
+        for row, (place, at) in enumerate(killed.items()):  # one row per label
             x, y = left + 2 * (at - began) * wide, above + _ROW * (row + 1)
             where = f'x="{x - 6:.1f}" text-anchor="end"' if x > width / 2 else f'x="{x + 6:.1f}"'
             yield f'<path class="killed" d="M{x:.1f} {y - 12}V{top + high}"/>'
@@ -190,14 +190,14 @@ def timeline(database: sqlite3.Connection, killed: Mapping[str, float], width: i
 
 
 def _step(seconds: float) -> int:
-    """A round number of seconds, such that there are about ten steps."""
+    """Return a round axis step in seconds that gives about ten ticks."""
     return next((step for step in (1, 2, 5, 10, 20, 60, 120, 300, 600) if seconds <= 12 * step), 3600)
 
 
 def draw(path: Path, killed: Mapping[str, float] | None = None) -> list[Path]:
-    """Write both pictures beside a database; their paths."""
+    """Write both charts next to a database, and return their paths."""
     with closing(sqlite3.connect(path)) as database:
-        if killed is None:  # when the others noticed
+        if killed is None:  # use the time at which the others detected the loss
             lost = database.execute("SELECT place, lost_at FROM workers WHERE lost_at IS NOT NULL")
             killed = dict(lost.fetchall())
         pictures = {"graph.svg": graph(database), "timeline.svg": timeline(database, killed)}

@@ -1,4 +1,4 @@
-"""Write a worker's database to stdout: run where the results are, which are a directory of that node."""
+"""Write a worker's database to stdout. This runs on the node whose volume holds the results."""
 
 import shutil
 import sys

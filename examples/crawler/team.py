@@ -1,4 +1,4 @@
-"""The workers of a crawl, as who started them reaches them; once they know each other they need nobody."""
+"""Start and monitor the workers of a crawl. Once introduced to each other, they need no coordinator."""
 
 import asyncio
 import contextlib
@@ -36,12 +36,12 @@ HERE: Final = Path(__file__).resolve().parent
 VOLUME: Final = "results"
 WW: Final = (sys.executable, "-c", "from wetware.cli.main import main; main()")
 FIRST_USE: Final = 600.0
-"""Seconds that a node has to start a worker: for the first Python program, it builds the interpreter."""
+"""The timeout for starting a worker, in seconds. A node's first Python program builds the interpreter."""
 
 
 @dataclass(frozen=True)
 class Job:
-    """What is to be crawled, and how. `crawler_worker/__main__.py` says what each means."""
+    """The parameters of a crawl, documented in `crawler_worker/__main__.py`."""
 
     starts: list[str]
     domain: str
@@ -54,14 +54,14 @@ class Job:
 
 @dataclass(frozen=True)
 class Seat:
-    """One worker.
+    """The location of one worker.
 
     Attributes:
-        number: its own, from 1.
-        place: what its node is called.
-        peer: its node.
-        pid: its process there.
-        folder: where it keeps its results, in that node's volume.
+        number: its number, starting at 1.
+        place: its node's name.
+        peer: its node's peer id.
+        pid: its pid on that node.
+        folder: its results folder in that node's volume.
     """
 
     number: int
@@ -73,12 +73,12 @@ class Seat:
 
 @dataclass(frozen=True)
 class Progress:
-    """How far a crawl is.
+    """The progress of a crawl.
 
     Attributes:
-        known: pages that were found.
-        left: those of them that are still to be fetched.
-        workers: of each its place, how many pages it has fetched, and whether it is lost.
+        known: the number of pages discovered.
+        left: the number of pages still to be fetched.
+        workers: for each worker, its node, the number of pages fetched, and whether it is lost.
     """
 
     known: int
@@ -87,7 +87,7 @@ class Progress:
 
 
 def build(target: Path) -> Path:
-    """Make one file of the workers' program and the packages that it names."""
+    """Bundle the worker program and its dependencies into one file."""
     sources = [path for path in (HERE / "crawler_worker").iterdir() if path.is_file()]
     if not target.exists() or target.stat().st_mtime < max(path.stat().st_mtime for path in sources):
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -98,13 +98,13 @@ def build(target: Path) -> Path:
 
 
 def have_interpreter(program: Path) -> None:
-    """Build the interpreter of Python programs, if this machine has none; `ww` says so."""
+    """Build the Python interpreter if this machine does not have it yet. `ww` reports the build."""
     subprocess.run([*WW, "run", str(program)], stdout=subprocess.DEVNULL, check=True)  # noqa: S603
 
 
 # --- starting ---
 async def start(client: ClusterClient, program: Path, job: Job, workers: int) -> list[Seat]:
-    """Start workers, evenly over the nodes, and let them know each other."""
+    """Start workers evenly across the nodes, and introduce them to each other."""
     here = RemoteNode(client.session, timeout=FIRST_USE)
     records = [Candidate.of_record(record) for record in await client.nodes()]
     nodes = {record.peer: await here.dial(record.peer) or here for record in records}
@@ -147,12 +147,12 @@ def _directory(node: RemoteNode, folder: str) -> Any:
 async def _introduce(
     number: int, node: RemoteNode, worker: Worker, other: int, process: RemoteProcess
 ) -> None:
-    """Let a worker reach another one, straight from node to node."""
+    """Give a worker a direct node-to-node capability to another worker."""
     for patience in range(100, -1, -1):
         try:
             known = await node.introduce(process, Worker)
             break
-        except BrokenError:  # its node has not heard of the other one yet
+        except BrokenError:  # its node has not discovered the other one yet
             if not patience:
                 raise
             await asyncio.sleep(0.1)
@@ -161,9 +161,9 @@ async def _introduce(
 
 # --- watching ---
 async def follow(client: ClusterClient, seats: list[Seat], pause: float = 0.25) -> AsyncIterator[Progress]:
-    """How far they are, again and again until all have ended; any of them knows it of all.
+    """Yield the progress periodically until all workers have ended. Any worker can report for all.
 
-    Raises `BrokenError` where the node is lost through which they are reached: connect anew.
+    Raises `BrokenError` if the connected node is lost; the caller must then reconnect.
     """
     here = RemoteNode(client.session)
     for seat in seats:
@@ -181,7 +181,7 @@ async def follow(client: ClusterClient, seats: list[Seat], pause: float = 0.25) 
 
 
 async def fetch_results(client: ClusterClient, seats: list[Seat], target: Path) -> bool:
-    """Copy the database from a node that has it whole; False where there is none (yet)."""
+    """Copy the database from a node that has a complete one. Return False if none has it yet."""
     here = RemoteNode(client.session, timeout=FIRST_USE)
     for seat in seats:
         with contextlib.suppress(WetwareError):
@@ -194,7 +194,7 @@ async def fetch_results(client: ClusterClient, seats: list[Seat], target: Path) 
 
 
 async def last_words(client: ClusterClient, seats: list[Seat]) -> str:
-    """The last line that each worker has written to stderr, or why it is not to be had."""
+    """Return the last stderr line of each worker, or the reason why it is unavailable."""
     here = RemoteNode(client.session)
     told = []
     for seat in seats:
@@ -209,7 +209,7 @@ async def last_words(client: ClusterClient, seats: list[Seat]) -> str:
 
 
 def _keep(path: Path, content: bytes) -> bool:
-    """Write a database; whether its crawl has ended."""
+    """Write a database to `path`, and return whether its crawl is complete."""
     path.write_bytes(content)
     with contextlib.suppress(sqlite3.Error), contextlib.closing(sqlite3.connect(path)) as database:
         return database.execute("SELECT ended FROM crawl").fetchone() == (1,)

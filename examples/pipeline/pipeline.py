@@ -1,11 +1,12 @@
-"""A pipeline: many small jobs that a cluster does, whatever becomes of this program and of any node.
+"""A pipeline of many small durable jobs, which complete even if this program exits or a node fails.
 
     python examples/pipeline/pipeline.py 600                      # on this machine alone
-    ww start --detach --data kept                                 # on each machine of a cluster
-    python examples/pipeline/pipeline.py 600 --cluster --leave    # adds the jobs, and ends
-    python examples/pipeline/pipeline.py --cluster                # tells the results, on any machine
 
-Each job runs in a sandbox of its own. Its function is sent, and nothing else of this module.
+    ww start --detach --data kept                                 # on each machine of a cluster
+    python examples/pipeline/pipeline.py 600 --cluster --leave    # adds the jobs, and exits
+    python examples/pipeline/pipeline.py --cluster                # prints the results, on any machine
+
+Each job runs in its own sandbox. Only its function is sent, not the rest of this module.
 """
 
 import argparse

@@ -1,10 +1,11 @@
-"""A shop whose customers upload plug-ins: programs that answer requests, each in a sandbox of its own.
+"""A shop whose customers upload plug-ins: web applications that each run in their own sandbox.
 
     python examples/plugins/shop.py examples/plugins/greeter              # on this machine alone
-    ww start --detach --serve '127.0.0.1:*'                               # on each machine of a cluster
-    python examples/plugins/shop.py examples/plugins/greeter --cluster    # on whichever has room
 
-A plug-in reads the orders of its customer, and sends at most five e-mails. Its address stays when its node
+    ww start --detach --serve '127.0.0.1:*'                               # on each machine of a cluster
+    python examples/plugins/shop.py examples/plugins/greeter --cluster    # on any node with capacity
+
+A plug-in can read its customer's orders, and send at most five e-mails. It keeps its address if its node
 dies.
 """
 
@@ -21,7 +22,7 @@ ORDERS = {"ada": [{"item": "tea", "count": 2}, {"item": "milk", "count": 1}], "b
 
 
 class Shop:
-    """What the plug-ins of a customer may do."""
+    """The API available to one customer's plug-ins."""
 
     def __init__(self, customer: str) -> None:
         self.customer = customer

@@ -1,11 +1,11 @@
-"""A replicated key-value store on three nodes of wetware, killed while clients write, drawn as a timeline.
+"""Run a replicated key-value store on three nodes, kill them while clients write, and draw a timeline.
 
     python examples/raft_kv/cluster.py [--kills 3] [--clients 4]
 
-Each of three nodes runs one replica, a Python guest (`replica/`) with a log in a directory of that node.
-Clients add to a counter; every other second something is killed: the leader's process, its whole node, all
-three nodes at once. A supervisor starts again what has ended. In the end the counter must be what was
-acknowledged: nothing lost, nothing done twice.
+Each node runs one replica, a Python guest (`replica/`) with its log in a directory of that node. Clients
+increment a counter. Every two seconds there is a failure: the leader's process, its whole node, or all three
+nodes are killed. A supervisor restarts the replicas. At the end, the counter must equal the number of
+acknowledged writes, with none lost or duplicated.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from pathlib import Path
 
 from places import VOLUME, Place
 from replica.replica_capnp import Replica
-from timeline import BUCKET, COUNTER, KILLED, NODE_KILLED, PATIENCE, Timeline
+from timeline import BUCKET, COUNTER, KILLED, NODE_KILLED, TIMEOUT_SECONDS, Timeline
 
 from wetware import Backoff, Child, RemoteProcess, Supervisor
 from wetware.errors import BrokenError, WetwareError
@@ -33,13 +33,13 @@ NAMES = ("anna", "bert", "cleo")
 
 @dataclass
 class Seat:
-    """One replica: where it runs, and how it is reached.
+    """One replica's location and capability.
 
     Attributes:
         place: the node.
-        member: the replica's number, which goes with the log on that node.
+        member: the replica's member id, which belongs to the log on that node.
         process: its process.
-        replica: what it offers; None while it does not run.
+        replica: the capability that it provides, or None while it is not running.
     """
 
     place: Place
@@ -48,13 +48,13 @@ class Seat:
     replica: Replica | None = None
 
     async def find(self) -> Raft:
-        """The replica, as an operator has it."""
+        """Return the replica's Raft member with operator access."""
         if self.replica is None:
             raise BrokenError(f"there is no replica on {self.place.name}")
         return (await self.replica.operate()).raft
 
     async def client(self) -> Raft:
-        """The replica, as a client of the store has it."""
+        """Return the replica's Raft member with client access."""
         return (await self.find()).client().client
 
 
@@ -66,21 +66,22 @@ class Group:
         self._introducing = asyncio.Lock()
 
     async def start(self, seat: Seat) -> RemoteProcess:
-        """Start a replica, for the first time or again, and let it and the others reach each other."""
+        """Start or restart a replica, and connect it to the others."""
         seat.replica = None
         node = await seat.place.up()
-        founders = [other.member for other in self.seats]  # of no interest where the log says so already
+        founders = [other.member for other in self.seats]  # ignored if the log already has a membership
         process = await node.spawn(
             PROGRAM,
             args=[str(number) for number in (seat.member, *founders)],
             dirs={"/log": VOLUME},
         )
         try:
-            async with self._introducing:  # those that come at the same time have to know each other, too
+            async with self._introducing:  # replicas that start concurrently must also meet each other
                 seat.process, seat.replica = process, await process.bootstrap(Replica)
                 for other in self.seats:
                     if other is not seat and other.replica is not None:
-                        with contextlib.suppress(BrokenError):  # it has ended: its next life is introduced
+                        # it has ended, and is introduced when it restarts
+                        with contextlib.suppress(BrokenError):
                             await introduce(seat, other)
                             await introduce(other, seat)
         except BaseException:
@@ -90,7 +91,7 @@ class Group:
         return process
 
     async def whole(self) -> Seat:
-        """Wait until all replicas run and follow one of them; its seat."""
+        """Wait until all replicas are running and follow one leader, and return the leader's seat."""
         while True:
             with contextlib.suppress(WetwareError):
                 found = [(await (await seat.find()).status()).status for seat in self.seats]
@@ -100,12 +101,12 @@ class Group:
             await asyncio.sleep(BUCKET / 2)
 
     def client(self) -> RaftClient:
-        """A client that asks any replica."""
+        """Return a client that can use any replica."""
         return RaftClient([seat.client for seat in self.seats], attempt=2.0)
 
 
 async def introduce(seat: Seat, other: Seat) -> None:
-    """Let the replica on a seat reach another one, straight from node to node, as the member that it is."""
+    """Give a replica a direct capability to another one, restricted to its own member id."""
     assert seat.replica is not None, "it was just started"
     assert other.process is not None, "it was started before"
     await seat.place.knows(other.place)
@@ -114,7 +115,7 @@ async def introduce(seat: Seat, other: Seat) -> None:
 
 
 async def watch(seat: Seat, timeline: Timeline) -> None:
-    """Note what the replica on a seat is, again and again."""
+    """Poll a replica's role and record it in the timeline."""
     while True:
         with contextlib.suppress(WetwareError):
             timeline.saw(seat.place.name, (await (await seat.find()).status()).status)
@@ -140,7 +141,7 @@ async def kill_node(group: Group, timeline: Timeline) -> None:
 
 
 async def kill_all(group: Group, timeline: Timeline) -> None:
-    """Kill all nodes at once, and start them again."""
+    """Kill all nodes simultaneously, and restart them."""
     await group.whole()
     timeline.killed(NAMES, NODE_KILLED, "all nodes were killed")
     await asyncio.gather(*(seat.place.kill() for seat in group.seats))
@@ -148,7 +149,7 @@ async def kill_all(group: Group, timeline: Timeline) -> None:
 
 
 async def trouble(group: Group, timeline: Timeline, kills: int) -> None:
-    """Kill one thing after the other, each when all is well again."""
+    """Inject one failure after another, waiting for the group to recover in between."""
     for kill in itertools.islice(itertools.cycle((kill_process, kill_node, kill_all)), kills):
         await asyncio.sleep(1.2)
         await kill(group, timeline)
@@ -158,7 +159,7 @@ async def trouble(group: Group, timeline: Timeline, kills: int) -> None:
 
 
 async def run(kills: int, clients: int) -> bool:
-    """Let it happen and tell it; whether the counter is right."""
+    """Run the scenario, print the report, and return whether the counter is correct."""
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         places = [Place(name, folder) for name in NAMES]
@@ -177,12 +178,12 @@ async def run(kills: int, clients: int) -> bool:
                 tasks.create_task(trouble(group, timeline, kills))
             for watcher in watchers:
                 watcher.cancel()
-            counter = int(await group.client().get(COUNTER, timeout=PATIENCE) or b"0")
+            counter = int(await group.client().get(COUNTER, timeout=TIMEOUT_SECONDS) or b"0")
     return timeline.report(counter)
 
 
 def main() -> int:
-    """Read the arguments and run."""
+    """Parse the arguments and run."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--clients", type=int, default=4, help="how many write at a time")

@@ -1,8 +1,8 @@
 """One member of a replicated key-value store: `python member.py ID FOLDER --founders 1,2,3`.
 
-It keeps its log in FOLDER/ID and listens on FOLDER/ID.sock; there it finds the others, too. A member without
-`--founders` starts empty and waits to be added. It ends on SIGTERM, and when its standard input, a terminal
-or a pipe, does: so it outlives nobody who started it.
+It stores its log in FOLDER/ID, listens on FOLDER/ID.sock, and finds the other members in the same folder. A
+member without `--founders` starts empty and waits to be added. It exits on SIGTERM, or when its standard
+input (a terminal or a pipe) is closed, so it does not outlive its parent.
 """
 
 import argparse
@@ -30,16 +30,16 @@ class Directory:
         self._folder = folder
 
     async def find(self, member: int) -> Raft:
-        """The capability of a member; an error if nobody listens there."""
+        """Return a member's capability. Raises an error if the member is not listening."""
         connection = await self._vat.connect_unix(str(self._folder / f"{member}.sock"))
         return connection.bootstrap(Raft)
 
 
 async def serve(member: int, folder: Path, founders: list[int], options: Options) -> None:
-    """Be a member until the standard input ends or somebody says stop."""
+    """Run a member until standard input is closed or a stop signal arrives."""
     socket = folder / f"{member}.sock"
     with contextlib.suppress(FileNotFoundError):
-        socket.unlink()  # of an earlier life; the log's lock sees to it that there is only one life at a time
+        socket.unlink()  # left by an earlier run; the log's lock prevents concurrent runs
     end = asyncio.Event()
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGTERM, end.set)
@@ -49,7 +49,7 @@ async def serve(member: int, folder: Path, founders: list[int], options: Options
             loop.remove_reader(sys.stdin)
             end.set()
 
-    with contextlib.suppress(PermissionError):  # a file, or nothing: there is nobody whose end it could tell
+    with contextlib.suppress(PermissionError):  # stdin is a file or absent, so it cannot signal an exit
         loop.add_reader(sys.stdin, read)
     log = DurableLog.open(folder / str(member))
     async with Vat() as vat:
@@ -73,7 +73,7 @@ async def serve(member: int, folder: Path, founders: list[int], options: Options
 
 
 def main() -> int:
-    """Read the arguments and serve."""
+    """Parse the arguments and serve."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("member", type=int)
     parser.add_argument("folder", type=Path)

@@ -1,4 +1,4 @@
-"""Nodes of one cluster, each `ww start` in a process of its own: started, killed, started again."""
+"""Start, kill and restart the nodes of a cluster, each a `ww start` subprocess."""
 
 import asyncio
 import contextlib
@@ -14,21 +14,19 @@ from wetware.errors import BrokenError
 
 WW = (sys.executable, "-c", "from wetware.cli.main import main; main()")
 VOLUME = "replica"
-FIRST_USE = (
-    600.0  # seconds: the first Python guest on a machine has its interpreter built, which takes a minute
-)
+FIRST_USE = 600.0  # seconds; the first Python guest on a machine builds the interpreter, which takes a minute
 
 
 class Place:
-    """Where a node runs, is killed and started again; and this program's connection to it.
+    """A node that can be killed and restarted, and this program's connection to it.
 
     Attributes:
-        name: the node's, which it tells the others as `name=…`.
+        name: the node's name, which it advertises as `name=…`.
     """
 
     def __init__(self, name: str, folder: Path) -> None:
         self.name = name
-        self._volume = folder / name  # what programs keep on this node
+        self._volume = folder / name  # the files of this node's programs
         self._runtime = RuntimeDirectory(folder / "run")  # where the nodes find each other
         self._account = ephemeral_key()
         self._process: asyncio.subprocess.Process | None = None
@@ -39,20 +37,20 @@ class Place:
 
     @property
     def node(self) -> RemoteNode:
-        """The node. Raises `BrokenError` while it does not run."""
+        """The node. Raises `BrokenError` if it is not running."""
         if self._node is None:
             raise BrokenError(f"the node {self.name} does not run")
         return self._node
 
     async def up(self) -> RemoteNode:
-        """The node, as soon as it runs."""
+        """Wait until the node is running, and return it."""
         await self._runs.wait()
         return self.node
 
     async def start(self) -> None:
-        """Start it, and log in."""
+        """Start the node and log in."""
         self._volume.mkdir(exist_ok=True)
-        kept = {  # nothing that is set for other nodes of this user
+        kept = {  # ignore the settings for this user's other nodes
             name: value for name, value in os.environ.items() if name == "WW_CACHE" or name[:3] != "WW_"
         }
         self._process = await asyncio.create_subprocess_exec(
@@ -69,14 +67,14 @@ class Place:
         self._runs.set()
 
     async def knows(self, other: "Place") -> None:
-        """Wait until it has heard of another node. Raises `BrokenError` where one of the two does not run."""
+        """Wait until this node has discovered another. Raises `BrokenError` if either is not running."""
         while self._client is None or all(  # noqa: ASYNC110 - a client is not told who joins
             record.peer != other.node.peer for record in await self._client.nodes()
         ):
             await asyncio.sleep(0.05)
 
     async def kill(self) -> None:
-        """`kill -9`."""
+        """Kill the node with SIGKILL."""
         self._runs.clear()
         self._node = None
         if self._process is not None:

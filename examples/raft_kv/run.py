@@ -1,10 +1,10 @@
-"""A replicated key-value store whose leaders are killed while clients write, drawn as a timeline.
+"""Run a replicated key-value store, kill its leaders while clients write, and draw a timeline.
 
     python examples/raft_kv/run.py [--kills 3] [--clients 4]
 
-Three members run in processes of their own (`member.py`), each with a log on disk. Clients add to a counter;
-every other second the leader is killed with SIGKILL, and started again a moment later. In the end the counter
-must be what was acknowledged: nothing lost, nothing done twice.
+Three members run as separate processes (`member.py`), each with a log on disk. Clients increment a counter.
+Every two seconds the leader is killed with SIGKILL, and restarted shortly afterwards. At the end, the counter
+must equal the number of acknowledged writes, with none lost or duplicated.
 """
 
 import argparse
@@ -15,7 +15,7 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-from timeline import BUCKET, COUNTER, KILLED, PATIENCE, Timeline
+from timeline import BUCKET, COUNTER, KILLED, TIMEOUT_SECONDS, Timeline
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
@@ -27,7 +27,7 @@ MEMBERS = (1, 2, 3)
 
 
 class Cluster:
-    """The members' processes, and the way to them."""
+    """The members' processes and the connections to them."""
 
     def __init__(self, folder: Path, vat: Vat) -> None:
         self.folder = folder
@@ -51,21 +51,21 @@ class Cluster:
         await process.stdout.readline()
 
     async def kill(self, member: int) -> None:
-        """End a member without warning."""
+        """Kill a member with SIGKILL."""
         process = self.processes.pop(member)
         process.kill()
         await process.wait()
 
     async def find(self, member: int) -> Raft:
-        """The capability of a member."""
+        """Return a member's capability."""
         return (await self.vat.connect_unix(str(self.folder / f"{member}.sock"))).bootstrap(Raft)
 
     def client(self) -> RaftClient:
-        """A client that asks any member."""
+        """Return a client that can use any member."""
         return RaftClient([partial(self.find, member) for member in MEMBERS], attempt=2.0)
 
     async def leader(self) -> int:
-        """Wait until somebody leads; who."""
+        """Wait for a leader and return its id."""
         while True:
             for member in list(self.processes):
                 try:
@@ -78,7 +78,7 @@ class Cluster:
 
 
 async def watch(cluster: Cluster, timeline: Timeline, member: int) -> None:
-    """Note what a member is, again and again."""
+    """Poll a member's role and record it in the timeline."""
     raft = None
     while True:
         try:
@@ -90,7 +90,7 @@ async def watch(cluster: Cluster, timeline: Timeline, member: int) -> None:
 
 
 async def trouble(cluster: Cluster, timeline: Timeline, kills: int) -> None:
-    """Kill the leader, and start it again, so many times."""
+    """Kill and restart the leader `kills` times."""
     for _ in range(kills):
         await asyncio.sleep(1.2)
         leader = await cluster.leader()
@@ -103,7 +103,7 @@ async def trouble(cluster: Cluster, timeline: Timeline, kills: int) -> None:
 
 
 async def run(kills: int, clients: int) -> bool:
-    """Let it happen and tell it; whether the counter is right."""
+    """Run the scenario, print the report, and return whether the counter is correct."""
     with tempfile.TemporaryDirectory() as name:
         async with Vat() as vat:
             cluster = Cluster(Path(name), vat)
@@ -118,7 +118,7 @@ async def run(kills: int, clients: int) -> bool:
                     tasks.create_task(trouble(cluster, timeline, kills))
                 for watcher in watchers:
                     watcher.cancel()
-                counter = int(await cluster.client().get(COUNTER, timeout=PATIENCE) or b"0")
+                counter = int(await cluster.client().get(COUNTER, timeout=TIMEOUT_SECONDS) or b"0")
             finally:
                 for member in list(cluster.processes):
                     await cluster.kill(member)
@@ -126,12 +126,12 @@ async def run(kills: int, clients: int) -> bool:
 
 
 def row(member: int) -> str:
-    """What a member is called in the picture."""
+    """Return a member's label in the timeline."""
     return f"member {member}"
 
 
 def main() -> int:
-    """Read the arguments and run."""
+    """Parse the arguments and run."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--kills", type=int, default=3)
     parser.add_argument("--clients", type=int, default=4, help="how many write at a time")

@@ -1,4 +1,4 @@
-"""What happened to the replicas of a store while clients wrote, and its picture."""
+"""Record and draw the roles of a store's replicas while clients write."""
 
 import math
 import time
@@ -11,8 +11,8 @@ from wetware.raft.node import RaftClient
 from wetware.schema.raft_capnp import Role, Status
 
 COUNTER = b"+counter"
-PATIENCE = 60.0  # seconds for what takes one
-BUCKET = 0.1  # seconds a column
+TIMEOUT_SECONDS = 60.0  # generous for steps that normally take a second
+BUCKET = 0.1  # seconds per column
 BARS = " ▁▂▃▄▅▆▇█"
 LETTERS = {Role.LEADER: "L", Role.FOLLOWER: "f", Role.CANDIDATE: "c", Role.PRE_CANDIDATE: "c"}
 KILLED, NODE_KILLED = "X", "#"
@@ -28,7 +28,7 @@ LEGEND = {
 
 @dataclass(frozen=True)
 class Kill:
-    """The replicas of some rows were killed at once."""
+    """A simultaneous kill of the replicas in some rows."""
 
     at: float
     rows: Sequence[str]
@@ -38,14 +38,14 @@ class Kill:
 
 @dataclass
 class Timeline:
-    """What happened, and when, in seconds since the beginning.
+    """The recorded events, with times in seconds since the start.
 
     Attributes:
-        rows: the names of the places whose replicas are watched.
-        roles: the letter of a row's replica in each column in which it answered.
-        writes: when additions were acknowledged.
-        kills: what was killed.
-        over: whether clients are to end.
+        rows: the names of the monitored replicas.
+        roles: the role letter of each replica, for each column in which it responded.
+        writes: the times at which increments were acknowledged.
+        kills: the injected failures.
+        over: whether the clients should stop.
     """
 
     rows: Sequence[str]
@@ -56,27 +56,27 @@ class Timeline:
     over: bool = False
 
     def now(self) -> float:
-        """Seconds since the beginning."""
+        """Return the seconds since the start."""
         return time.monotonic() - self.began
 
-    # --- what happens ---
+    # --- recording ---
     def saw(self, row: str, status: Status) -> None:
-        """A row's replica has told what it is."""
+        """Record the role that a replica reported."""
         self.roles[row, int(self.now() / BUCKET)] = LETTERS[status.role]
 
     def killed(self, rows: Sequence[str], mark: str, words: str) -> None:
-        """The replicas of some rows are about to be killed."""
+        """Record that the replicas in `rows` are about to be killed."""
         self.kills.append(Kill(self.now(), rows, mark, words))
 
     async def write(self, client: RaftClient) -> None:
-        """Add to the counter until it is over."""
+        """Increment the counter until `over` is set."""
         while not self.over:
-            await client.put(COUNTER, b"1", timeout=PATIENCE)
+            await client.put(COUNTER, b"1", timeout=TIMEOUT_SECONDS)
             self.writes.append(self.now())
 
-    # --- what is told of it ---
+    # --- reporting ---
     def failovers(self) -> list[float]:
-        """For each kill, the longest time without an acknowledged write between it and the next one."""
+        """Return, for each kill, the longest gap between acknowledged writes before the next kill."""
         gaps = []
         for begin, end in pairwise([*(kill.at for kill in self.kills), math.inf]):
             after = [begin, *sorted(at for at in self.writes if begin < at < end)]
@@ -84,7 +84,7 @@ class Timeline:
         return gaps
 
     def marks(self, row: str, columns: int) -> str:
-        """A row: in each column what its replica was seen as, there or last before."""
+        """Return a row with the replica's last known role in each column."""
         kills = {int(kill.at / BUCKET): kill.mark for kill in self.kills if row in kill.rows}
         marks, now = [], "."
         for column in range(columns):
@@ -97,7 +97,7 @@ class Timeline:
         return "".join(marks)
 
     def draw(self) -> str:
-        """The picture."""
+        """Return the timeline as text."""
         columns = int(max(self.writes, default=0) / BUCKET) + 1
         wide = max(map(len, [*self.rows, "writes"])) + 2
         seconds = "".join(f"{second}s".ljust(int(1 / BUCKET)) for second in range(int(columns * BUCKET) + 1))
@@ -117,7 +117,7 @@ class Timeline:
         )
 
     def report(self, counter: int) -> bool:
-        """Print the picture and what came of it; whether the counter is what was acknowledged."""
+        """Print the timeline and a summary. Return whether the counter equals the acknowledged writes."""
         print(self.draw(), end="\n\n")
         for kill, gap in zip(self.kills, self.failovers(), strict=True):
             print(f"at {kill.at:.1f} s {kill.words}; no acknowledgement for {gap:.2f} s")

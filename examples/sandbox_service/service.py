@@ -1,13 +1,14 @@
-"""An HTTP service that runs its users' Python snippets, many at once.
+"""An HTTP service that runs its users' Python snippets concurrently.
 
     python examples/sandbox_service/service.py users.json --port 8000
     curl localhost:8000/run -H 'Authorization: Bearer KEY' -d '{"source": "print(input())", "stdin": "hello"}'
 
-With `"session": "a name"`, variables and files stay for the next request with the same name, also after a
-restart: sessions that nobody uses are saved on the disk.
+With `"session": "a name"`, variables and files persist for the next request with the same name, even across a
+restart, because idle sessions are saved to disk.
 
-`users.json` has a mapping from names to keys. A user has `CPU` seconds of processor time a minute and `EACH`
-snippets at once. `SLOTS` snippets run, `QUEUE` wait for a slot, and whoever comes then is told to come again.
+`users.json` maps user names to API keys. Each user gets `CPU` seconds of CPU time per minute and `EACH`
+concurrent snippets. Up to `SLOTS` snippets run and `QUEUE` wait for a slot; further requests are rejected and
+must be retried.
 """
 
 import argparse
@@ -34,7 +35,7 @@ CONNECTIONS = 200
 
 
 class RefusedError(Exception):
-    """A request that is not served; `status` is HTTP's."""
+    """A rejected request. `status` is the HTTP status."""
 
     def __init__(self, status: int, message: str) -> None:
         super().__init__(message)
@@ -49,21 +50,21 @@ class Service:
         self.slots = asyncio.Semaphore(SLOTS)
         self.sessions: dict[tuple[str, str], Any] = {}
         self.starting = asyncio.Lock()
-        self.waiting = 0  # snippets that run or wait for a slot
+        self.waiting = 0  # snippets that are running or waiting for a slot
         self.running: Counter[str] = Counter()
-        self.used: Counter[str] = Counter()  # processor time in this window, in microseconds
+        self.used: Counter[str] = Counter()  # CPU time in this window, in microseconds
 
     async def forget(self) -> None:
-        """Begin a new window again and again."""
+        """Reset the CPU quotas at the start of each window."""
         while True:
             await asyncio.sleep(WINDOW)
             self.used.clear()
 
     async def session(self, user: str, name: str) -> Any:
-        """The interpreter of a user's session, which goes on from where it was saved."""
+        """Return the interpreter of a user's session, resuming it if it was saved."""
         async with self.starting:
             python = self.sessions.get((user, name))
-            if python is not None and not python.alive:  # by `sys.exit`, say
+            if python is not None and not python.alive:  # for example, after `sys.exit`
                 del self.sessions[user, name]
                 await python.close()
                 python = None
@@ -104,7 +105,7 @@ class Service:
 
 
 class Server(ThreadingHTTPServer):
-    """Speaks HTTP, a thread for each of at most `CONNECTIONS` connections."""
+    """An HTTP server with one thread per connection, up to `CONNECTIONS`."""
 
     daemon_threads = True
 
@@ -126,7 +127,7 @@ class Server(ThreadingHTTPServer):
 
 class Handler(BaseHTTPRequestHandler):
     server: Server
-    timeout = 30  # seconds without a byte
+    timeout = 30  # idle timeout in seconds
 
     def do_POST(self) -> None:
         try:
@@ -161,7 +162,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def keys_in(path: Path) -> dict[str, str]:
-    """The users and their keys; bytes, so that any encoding with a byte-order mark is read."""
+    """Load the users and their keys. The file is read as bytes, so a byte-order mark is recognised."""
     try:
         users = json.loads(path.read_bytes())
     except (OSError, ValueError) as error:

@@ -44,7 +44,7 @@ async def page(_request: Request) -> Response:
 
 
 def hello(request: Request) -> Response:
-    """A plain function: it runs at once, and holds up its process until it is done."""
+    """Handle a request synchronously, which blocks the process until it returns."""
     name = request.query_params.get("name", "world")
     return JSONResponse({"hello": name, "request": next(requests), "greeting": os.environ.get("GREETING")})
 

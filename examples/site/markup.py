@@ -1,4 +1,4 @@
-"""The pages' HTML: links written in all the ways in which people write them, among much that is none."""
+"""Generate the pages' HTML, with links in many real-world styles among markup that only resembles links."""
 
 import posixpath
 import random
@@ -11,7 +11,7 @@ from pages import Page
 __all__ = ["HEAD_BYTES", "html"]
 
 HEAD_BYTES: Final = 64 << 10
-"""The links of a page stand within so many bytes, however long it is."""
+"""All links of a page are within this many bytes of its start, however long it is."""
 
 _BASE: Final = "/no/such/folder/"
 _WORDS: Final = (
@@ -46,7 +46,7 @@ _NOISE: Final = (
 
 
 def html(page: Page) -> str:
-    """The text of a page; the same each time."""
+    """Return a page's HTML. The result is deterministic."""
     choose = random.Random(page.url)  # noqa: S311 - it makes a page, and no secret
     based = choose.random() < 0.05
     parts = [f"<!doctype html><title>{escape(page.url)}</title>"]
@@ -63,7 +63,7 @@ def html(page: Page) -> str:
 
 
 def _anchor(choose: random.Random, base: str, page: str, link: str) -> str:
-    """A link, written in one of many ways."""
+    """Return a link in a randomly chosen style."""
     url = choose.choice(_ways(base, page, link))
     if choose.random() < 0.2:
         url += "#part-2"
@@ -75,12 +75,12 @@ def _anchor(choose: random.Random, base: str, page: str, link: str) -> str:
     if kind == 2:
         return f'<a\n  title="a > b"\n  href=" {escape(url)}\n">go'
     if kind == 3:
-        return f'<map><area shape="rect" href="{url}"></map>'  # & as it is
+        return f'<map><area shape="rect" href="{url}"></map>'  # & is not escaped
     return f'<a href="{escape(url)}" href="/the/second/does/not/count">go</a>'
 
 
 def _ways(base: str, page: str, link: str) -> list[str]:
-    """Ways to write a URL, on a page whose relative ones begin at the path `base`."""
+    """Return equivalent spellings of a URL, for a page whose base path is `base`."""
     to = urlsplit(link)
     rest = link.removeprefix(f"http://{to.netloc}")
     ways = [

@@ -1,11 +1,11 @@
-"""A small web made from a seed: its pages, and what a polite crawler must find in it.
+"""A small generated web: its pages, and the results that a polite crawler must get.
 
-Rules that hold here:
+Invariants:
 
 1. The same seed gives the same web.
-2. `Site.truth` follows the links as they are meant, never the HTML that is served: a crawler that misreads a
-   link cannot agree with it by accident.
-3. A page has one URL, in its canonical form; `markup` writes it in many.
+2. `Site.truth` follows the intended links and never parses the served HTML, so a crawler that misreads a link
+   cannot match it by accident.
+3. A page has one canonical URL, which `markup` spells in many ways.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ _SYLLABLES: Final = ("ba", "co", "di", "fe", "gu", "ka", "lo", "mi", "ne", "pu",
 
 
 class Kind(Enum):
-    """How a page answers."""
+    """How a page responds."""
 
     PAGE = "page"
     SLOW = "slow"  # half a second late
     ENDLESS = "endless"  # its body never ends
-    BOMB = "bomb"  # a few hundred KB that unpack to a gigabyte
-    CHARSET = "charset"  # in another encoding than it says
+    BOMB = "bomb"  # a few hundred KB that decompress to a gigabyte
+    CHARSET = "charset"  # declares the wrong encoding
     PICTURE = "picture"  # bytes that look like a link
     FLAKY = "flaky"  # 503 first, then a page
     REDIRECT = "redirect"
     MISSING = "missing"
     FAILING = "failing"  # always 500
-    SILENT = "silent"  # never answers
+    SILENT = "silent"  # never responds
 
 
 PARSED: Final = {Kind.PAGE, Kind.SLOW, Kind.ENDLESS, Kind.BOMB, Kind.CHARSET, Kind.FLAKY}
@@ -52,8 +52,8 @@ class Page:
 
     Attributes:
         url: its canonical URL.
-        kind: how it answers.
-        links: the canonical URLs of the pages that it leads to; of a redirect, the one.
+        kind: how it responds.
+        links: the canonical URLs that it links to, or the target of a redirect.
     """
 
     url: str
@@ -62,18 +62,18 @@ class Page:
 
     @property
     def status(self) -> int:
-        """With what it answers in the end; 0 for no answer."""
+        """The final HTTP status, or 0 if the page does not respond."""
         return STATUS.get(self.kind, 200)
 
 
 @dataclass(frozen=True, slots=True)
 class Truth:
-    """What a polite crawler must find.
+    """The results that a polite crawler must get.
 
     Attributes:
-        statuses: of each page that it may ask for, how it answers; 0 for one that does not.
-        forbidden: pages that it learns of, and that robots.txt keeps it from.
-        links: pairs of different pages, the second of which may be too deep to be asked for.
+        statuses: the status of each page that it may request; 0 for no response.
+        forbidden: the pages that it discovers but robots.txt disallows.
+        links: pairs of distinct pages. The target may be too deep to be requested.
     """
 
     statuses: dict[str, int]
@@ -82,18 +82,18 @@ class Truth:
 
     @property
     def successes(self) -> set[str]:
-        """The pages that answer 200."""
+        """The pages with status 200."""
         return {url for url, status in self.statuses.items() if status == 200}
 
 
 class Site:
-    """Pages under many host names.
+    """Pages spread over many host names.
 
     Args:
-        pages: how many there are, besides an endless calendar.
-        hosts: how many host names they have.
-        seed: what they are made from.
-        silent: how many of them never answer; each costs a crawler the time that it allows for an answer.
+        pages: the number of pages, excluding an infinite calendar.
+        hosts: the number of host names.
+        seed: the random seed.
+        silent: the number of pages that never respond. Each costs a crawler one request timeout.
     """
 
     def __init__(self, pages: int = 2400, hosts: int = 80, seed: int = 1, *, silent: int = 3) -> None:
@@ -107,9 +107,9 @@ class Site:
         self._grow(pages)
         self._spoil(silent)
 
-    # --- making it ---
+    # --- generation ---
     def _grow(self, count: int) -> None:
-        """Add one page after the other, each linked from an earlier one, and links among them."""
+        """Add pages, each linked from an earlier one, and then cross-links."""
         choose = self._random
         by_host = {"www": [self._add(ROOT)]}
         every = [by_host["www"][0]]
@@ -151,7 +151,7 @@ class Site:
         return page
 
     def _spoil(self, silent: int) -> None:
-        """Add what makes a web nasty, each linked from some page."""
+        """Add the pages that cause trouble for crawlers, each linked from some other page."""
         choose = self._random
         good = list(self._pages.values())
         each = max(3, len(good) // 100)
@@ -184,24 +184,24 @@ class Site:
             add(f"silent/{number}", Kind.SILENT)
         choose.choice(good).links += [f"{CALENDAR}2024/1", f"{CLOSED}any"]
 
-    # --- what is served ---
+    # --- served content ---
     def page(self, url: str) -> Page | None:
-        """The page with this URL; None where there is none."""
+        """Return the page with this URL, or None if it does not exist."""
         if url.startswith(CALENDAR):
             return _month(url.removeprefix(CALENDAR))
         return self._pages.get(url)
 
     def robots(self, host: str) -> str | None:
-        """What a host's robots.txt says; None where it has none."""
+        """Return a host's robots.txt, or None if it has none."""
         if host == f"closed.{DOMAIN}":
             return "User-agent: *\nDisallow: /\n"
         if host == f"www.{DOMAIN}":
             return None
         return f"User-agent: *\nDisallow: {_PRIVATE}\nAllow: {_PRIVATE}open/\n"
 
-    # --- what must be found ---
+    # --- expected results ---
     def truth(self, depth: int) -> Truth:
-        """What a crawler finds that follows links from the root, so many at the most."""
+        """Return what a crawler finds within `depth` links of the root."""
         truth = Truth({}, set(), set())
         distance = {ROOT: 0}
         waiting = deque([ROOT])
@@ -222,7 +222,7 @@ class Site:
 
 
 def _month(path: str) -> Page | None:
-    """A page of the calendar, which leads to the next month and the one before, for ever."""
+    """Return a page of the infinite calendar, which links to the next and the previous month."""
     year, _, month = path.partition("/")
     if not (year.isdecimal() and month.isdecimal()):
         return None

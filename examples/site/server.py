@@ -1,8 +1,8 @@
-"""Serves the pages of a `Site` on loopback, under all their host names, and counts who was asked for what.
+"""Serve a `Site` on loopback under all its host names, and count the requests for each URL.
 
     python examples/site/server.py --pages 2400 --port 8080
 
-Programs reach it by their grant, which asks no resolver: `ww run --http '*.site.test=127.0.0.1:8080' …`.
+A grant maps the names to this server without DNS: `ww run --http '*.site.test=127.0.0.1:8080' …`.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ class Server:
     """The site's server.
 
     Args:
-        site: what it serves.
-        port: where; 0 is any free one.
-        latency: seconds before each answer.
+        site: the site to serve.
+        port: the port to listen on; 0 selects a free one.
+        latency: the delay before each response, in seconds.
 
     Attributes:
-        asked: how often each URL was asked for.
-        served: how often each was answered with 200.
-        port: where it listens.
+        asked: the number of requests for each URL.
+        served: the number of responses with status 200 for each URL.
+        port: the port that it listens on.
     """
 
     def __init__(self, site: Site, port: int = 0, latency: float = 0.0) -> None:
@@ -49,7 +49,7 @@ class Server:
 
     @property
     def grant(self) -> str:
-        """What lets a program reach it, as `--http` takes it."""
+        """The `--http` value that lets a program reach this server."""
         return f"*.{DOMAIN}=127.0.0.1:{self.port}"
 
     async def __aenter__(self) -> Self:
@@ -63,7 +63,7 @@ class Server:
         for writer, task in list(self._open.items()):
             writer.transport.abort()
             if task is not None:
-                task.cancel()  # it may hang on a page that never answers
+                task.cancel()  # it may be serving a page that never responds
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._open[writer] = asyncio.current_task()
@@ -116,7 +116,7 @@ async def _send_page(writer: asyncio.StreamWriter, page: Page) -> None:
             _send(writer, 200, _bomb(text), more="Content-Encoding: gzip\r\n")
         case Kind.ENDLESS:
             writer.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\r\n" + text)
-            while True:  # until whoever asked goes
+            while True:  # until the client disconnects
                 writer.write(b"<p>and so on " * 4096)
                 await writer.drain()
         case _:
@@ -131,11 +131,11 @@ def _send(
 
 
 def _bomb(text: bytes) -> bytes:
-    """A compressed page with a gigabyte of blanks behind it."""
+    """Return a compressed page followed by a gigabyte of spaces."""
     packer = zlib.compressobj(9, zlib.DEFLATED, 31)
     start = packer.compress(text) + packer.flush(zlib.Z_FULL_FLUSH)
     blanks = packer.compress(b" " * _MIB) + packer.flush(zlib.Z_FULL_FLUSH)
-    return start + blanks * 1024  # after a full flush, a piece may be repeated
+    return start + blanks * 1024  # after a full flush, a block can be repeated
 
 
 async def main(pages: int, seed: int, port: int) -> None:

@@ -1,7 +1,7 @@
-"""One of several equal workers that crawl the web together.
+"""One of several identical workers that crawl the web together.
 
-Its arguments are one JSON object: `Job`. It was handed `http`, to ask for pages, and a directory for its
-results; which other workers there are it is told by `meet`. It ends when nothing is left to be fetched.
+Its argument is a `Job` as a JSON object. It is granted `http` and a directory for its results, and learns
+about the other workers through `meet`. It exits when no pages are left.
 """
 
 import asyncio
@@ -25,20 +25,20 @@ from wetware.schema.http_capnp import Requester
 
 DATABASE: Final = "/results/crawl.sqlite"
 OPTIONS: Final = Options(tick=0.2, election_tick=8, heartbeat_tick=3)
-"""A crawl can wait two seconds for a new leader, and workers have better to do than to count."""
+"""A crawl can tolerate a two-second election, and slow ticks leave more CPU time for crawling."""
 _WRITES: Final = 30.0
-"""Seconds between two writes to the database."""
+"""Seconds between writes to the database."""
 
 
 @dataclass(frozen=True)
 class Job:
-    """What a worker is told.
+    """A worker's configuration.
 
     Attributes:
-        number: its own, from 1.
-        workers: how many there are.
-        place: what its node is called.
-        starts: the URLs with which the crawl begins.
+        number: this worker's number, starting at 1.
+        workers: the number of workers.
+        place: the name of its node.
+        starts: the start URLs.
         domain, delay, tries: see `Manners`.
         depth, pages: see `Limits`.
         seconds, size: see `Fetcher`.
@@ -58,7 +58,7 @@ class Job:
 
 
 class Agreement:
-    """The frontier, as what the workers' Raft group replicates."""
+    """Adapts the frontier to the state machine interface of the workers' Raft group."""
 
     def __init__(self, frontier: Frontier) -> None:
         self.frontier = frontier
@@ -69,7 +69,7 @@ class Agreement:
         self.changed()
 
     def get(self, key: bytes) -> None:
-        """There is nothing to be asked for by key."""
+        """Return None, because the frontier has no lookup by key."""
 
     def items(self) -> list[tuple[bytes, bytes]]:
         return []
@@ -82,7 +82,7 @@ class Agreement:
 
 
 class Office(Worker.Server):
-    """What this worker offers."""
+    """The capability that this worker provides."""
 
     def __init__(self, node: RaftNode, frontier: Frontier, colleagues: Colleagues) -> None:
         self.node = node
@@ -104,7 +104,7 @@ class Office(Worker.Server):
 
 
 class Desk(Peer.Server):
-    """What one other worker is given."""
+    """The capability given to one other worker."""
 
     def __init__(self, office: Office, number: int) -> None:
         self.office = office
@@ -133,7 +133,7 @@ async def main(job: Job) -> None:
             job.place,
             frontier,
             lambda report: node.put(b"", report),
-            colleagues.entrust if job.workers > 2 else None,  # of two, none can go on alone
+            colleagues.entrust if job.workers > 2 else None,  # with two workers, the survivor has no quorum
             lambda: node.status().leader == job.number,
             Fetcher(host.capability("http", Requester), job.seconds, job.size),
             Manners(job.domain, job.delay, job.tries),
@@ -149,11 +149,11 @@ async def main(job: Job) -> None:
         results.write(frontier)
         results.close()
         await colleagues.part()
-        await asyncio.sleep(0.1)  # for the last answers to leave
+        await asyncio.sleep(0.1)  # let the last responses be sent
 
 
 async def write(results: Results, frontier: Frontier) -> None:
-    """Write what is new, again and again."""
+    """Write new results periodically."""
     while True:
         await asyncio.sleep(_WRITES)
         results.write(frontier)

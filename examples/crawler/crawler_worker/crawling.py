@@ -1,14 +1,14 @@
-"""One worker: it claims hosts, fetches their pages, and reports what it has found.
+"""A worker's main loop: claim hosts, fetch their pages, and report the results.
 
-Rules that hold here:
+Invariants:
 
-1. A host gets one request at a time, and its delay between two.
-2. At most `AT_ONCE` pages are being fetched, or known to this worker alone: if it dies, no more than those
-   are fetched twice.
-3. An agreement costs every worker more than a page does. So a report carries all that was found since the
-   last one: the more there is to do for the worker that has least, the later it is sent. What takes up slots
-   meanwhile is handed to one other worker, which reports it should this one die.
-4. A report that may not have been taken is sent again: taken twice, it changes nothing the second time.
+1. A host gets one request at a time, with its crawl delay between requests.
+2. At most `AT_ONCE` pages are in flight or known only to this worker. If it dies, only those are fetched
+   twice.
+3. A Raft commit costs every worker more than a page does, so results are batched: the longer the shortest
+   queue of any worker, the later a report is sent. Meanwhile, results that occupy slots are backed up with
+   one other worker, which reports them if this one dies.
+4. A report whose outcome is unknown is retried. Reports are idempotent.
 """
 
 import asyncio
@@ -30,34 +30,34 @@ __all__ = ["AT_ONCE", "Crawling", "Manners"]
 
 AT_ONCE: Final = 12
 _ALONE: Final = 3
-"""Results that take slots before another worker is told of them."""
+"""The number of results that may occupy slots before they are backed up."""
 VISIT: Final = 16
-"""Pages that are fetched of a host before others have a turn: its connection is used again for them."""
+"""The number of pages fetched from a host, over one connection, before other hosts get a turn."""
 _BUSY: Final = 48
-"""Hosts with waiting pages that a worker has before it claims no more."""
+"""A worker with this many hosts that have pending pages claims no more."""
 _SOONEST: Final = 0.02
 _LATEST: Final = 0.15
-"""Seconds between two reports with results."""
+"""The minimum and maximum seconds between reports with results."""
 _RATE: Final = 4000
-"""Waiting pages for each second between reports: more than are fetched, since many of them are already."""
+"""Pending pages per second of report delay. This exceeds the fetch rate, as many are already fetched."""
 TICK: Final = 2.0
-"""Seconds between two signs of life."""
+"""Seconds between heartbeats."""
 _AGAIN: Final = 0.1
-"""Seconds before a report is sent again."""
-_PATIENCE: Final = 120.0
-"""Seconds without an agreement after which a worker gives up."""
+"""Seconds before a report is retried."""
+_COMMIT_TIMEOUT_SECONDS: Final = 120.0
+"""A worker gives up if it cannot commit a report for this long."""
 _PAUSE: Final = 0.5
-"""Seconds before the second try of a page; each further one waits longer by as much."""
+"""Seconds before the first retry of a page. The delay grows by this much with each further retry."""
 
 
 @dataclass(frozen=True, slots=True)
 class Manners:
-    """How a worker treats the web.
+    """A worker's politeness policy.
 
     Attributes:
-        domain: pages of this domain, and of those below it, are fetched.
-        delay: seconds between two requests to a host; more where its robots.txt asks for more.
-        tries: how often a page is asked for that gives no answer, or an error of its server.
+        domain: only pages of this domain and its subdomains are fetched.
+        delay: the minimum seconds between requests to a host; its robots.txt can increase this.
+        tries: the maximum attempts for a page that does not respond or returns a server error.
     """
 
     domain: str
@@ -65,24 +65,24 @@ class Manners:
     tries: int
 
     def inside(self, host: str) -> bool:
-        """Whether a host's pages are wanted."""
+        """Return whether a host is within the crawled domain."""
         return host == self.domain or host.endswith("." + self.domain)
 
 
 class Crawling:
-    """A worker at work.
+    """A running worker.
 
     Args:
-        number: the worker's.
-        place: where it runs.
-        frontier: this worker's copy of what all agree on.
-        agree: has a packed report committed.
-        entrust: hands a packed report to another worker, which has it committed should this one die. It is
-            told how many reports this one has begun to have committed; all but the last of them are. None
-            where nobody could go on without this worker.
-        leads: says whether this worker leads the others.
+        number: the worker's number.
+        place: the name of its node.
+        frontier: this worker's replica of the shared state.
+        agree: commits a packed report.
+        entrust: backs up a packed report with another worker, which commits it if this one dies. It also gets
+            the number of reports that this worker has started, all but the last of which are committed. None
+            if the crawl cannot continue without this worker.
+        leads: returns whether this worker is the Raft leader.
         fetcher: sends the requests.
-        manners: see there.
+        manners: the politeness policy.
     """
 
     def __init__(
@@ -105,30 +105,30 @@ class Crawling:
         self._fetcher = fetcher
         self._manners = manners
         self._news = asyncio.Event()
-        self._alone: dict[int, Result] = {}  # known to this worker alone, by page
+        self._alone: dict[int, Result] = {}  # results known only to this worker, by page
         self._many_alone = asyncio.Event()
         self._results: list[Result] = []  # for the next report
         self._has_new_links = False
-        self._begun = 0  # reports
-        self._reported = 0.0  # when the last one was begun
-        self._done: defaultdict[str, set[int]] = defaultdict(set)  # fetched, and not committed, by host
-        self._lost: list[Report] = []  # of workers that have died: what they had found
+        self._begun = 0  # the number of reports started
+        self._reported = 0.0  # when the last report was started
+        self._done: defaultdict[str, set[int]] = defaultdict(set)  # fetched but not committed, by host
+        self._lost: list[Report] = []  # the results of dead workers
         self._tried: Counter[int] = Counter()
-        self._later: dict[int, float] = {}  # when those are to be tried again
+        self._later: dict[int, float] = {}  # the retry time of each failed page
         self._rules: dict[str, Rules] = {}
         self._hosts: dict[str, asyncio.Task[None]] = {}
         self._slots = asyncio.Semaphore(AT_ONCE)
         self._visits = asyncio.Semaphore(AT_ONCE)
         self._clock = asyncio.get_running_loop().time
         self._began = time.time() - self._clock()
-        self._failure: BaseException | None = None  # a mistake of this program: the others go on without it
+        self._failure: BaseException | None = None  # a bug in this worker; the others continue without it
 
     def _now(self) -> float:
-        """Seconds since 1970; the loop's clock costs a guest less than the wall's."""
+        """Return seconds since the epoch, using the loop's clock, which is cheaper in a guest."""
         return self._began + self._clock()
 
     async def run(self) -> None:
-        """Work until nothing is left."""
+        """Crawl until no pages are left."""
         helpers = [asyncio.create_task(self._entrust_results(self._entrust))] if self._entrust else []
         for task in helpers:
             task.add_done_callback(self._end)
@@ -152,13 +152,13 @@ class Crawling:
             for task in (*helpers, *self._hosts.values()):
                 task.cancel()
 
-    # --- telling the others ---
+    # --- reporting ---
     def _is_late(self, now: float) -> bool:
-        """Whether results are to be reported now: others wait for links, or this worker has no more to do."""
+        """Return whether to report now, because others need links or this worker is idle."""
         return self._has_new_links or not self._hosts or now >= self._reported + _LATEST
 
     def lose(self, number: int, entrusted: Iterable[bytes]) -> None:
-        """A worker has died, and has entrusted these reports to this one."""
+        """Record that a worker has died, with the reports that it backed up here."""
         results = [result for packed in entrusted for result in Report.unpack(packed).results]
         self._lost.append(Report(number, results=results))
         self._news.set()
@@ -180,11 +180,11 @@ class Crawling:
 
     async def _commit(self, report: Report) -> None:
         packed = report.pack()
-        deadline = self._clock() + _PATIENCE
+        deadline = self._clock() + _COMMIT_TIMEOUT_SECONDS
         while self._frontier.left:
             try:
                 await self._agree(packed)
-            except WetwareError as error:  # no leader yet, or a new one
+            except WetwareError as error:  # there is no leader yet, or it has changed
                 if self._clock() > deadline:
                     raise BrokenError(f"no majority of the workers is there: {error}") from None
                 await asyncio.sleep(_AGAIN)
@@ -192,7 +192,7 @@ class Crawling:
                 return
 
     async def _entrust_results(self, entrust: Callable[[int, bytes], Awaitable[object]]) -> None:
-        """Let another worker know what was found, before it takes all slots."""
+        """Back up results with another worker before they occupy all slots."""
         while True:
             await self._many_alone.wait()
             self._many_alone.clear()
@@ -203,7 +203,7 @@ class Crawling:
 
     # --- hosts ---
     def wake(self) -> None:
-        """Something was committed: begin with the hosts that have pages to fetch."""
+        """Start crawling the hosts that have pending pages. Called after each commit."""
         self._news.set()
         for name in self._frontier.queues[self._number]:
             if name not in self._hosts and len(self._frontier.hosts[name].waiting) > len(self._done[name]):
@@ -221,7 +221,7 @@ class Crawling:
             self._failure = error
 
     async def _crawl(self, name: str) -> None:
-        """Fetch what waits of a host, one page after the other, as long as it is this worker's."""
+        """Fetch a host's pending pages sequentially, as long as this worker owns the host."""
         waiting: deque[int] = deque()
         while self._waits(name, waiting):
             async with self._visits:
@@ -229,8 +229,8 @@ class Crawling:
             await asyncio.sleep(pause)
 
     def _waits(self, name: str, waiting: deque[int]) -> bool:
-        """Whether this worker has pages of a host to fetch; the next ones are in `waiting`."""
-        host = self._frontier.hosts[name]  # another object after a snapshot
+        """Return whether this worker has pages of a host to fetch, and put the next ones in `waiting`."""
+        host = self._frontier.hosts[name]  # restoring a snapshot replaces this object
         if host.owner != self._number:
             return False
         if not waiting:
@@ -238,7 +238,7 @@ class Crawling:
         return bool(waiting)
 
     async def _visit(self, name: str, waiting: deque[int]) -> float:
-        """Fetch pages of a host; for how many seconds it is then to be left alone."""
+        """Fetch pages of a host, and return the seconds to wait before its next request."""
         for _ in range(VISIT):
             if not self._waits(name, waiting):
                 break
@@ -259,7 +259,7 @@ class Crawling:
                 self._news.set()
             if result is None or self._entrust is None:
                 self._slots.release()
-            else:  # the slot is free when another worker knows the result
+            else:  # the slot is freed once another worker has the result
                 self._alone[number] = result
                 if len(self._alone) >= _ALONE:
                     self._many_alone.set()
@@ -268,7 +268,7 @@ class Crawling:
         return 0.0
 
     async def _rules_of(self, name: str, url: str) -> Rules:
-        """What a host's robots.txt says; asked for once, and again only where there is no answer."""
+        """Return a host's robots.txt rules. The file is fetched once, and retried only if that fails."""
         for _ in range(self._manners.tries):
             if name in self._rules:
                 break
@@ -278,7 +278,7 @@ class Crawling:
         return self._rules.setdefault(name, Rules(Answer(0)))
 
     async def _fetch(self, number: int, url: str, rules: Rules) -> Result | None:
-        """What came of a page; None where it is to be tried again."""
+        """Fetch a page and return its result, or None if it should be retried."""
         if not rules.allow(url):
             return Result(number, FORBIDDEN, self._now())
         answer = await self._fetcher.get(url)

@@ -1,4 +1,4 @@
-"""Requests, each of which costs a bounded amount, whatever the other side sends."""
+"""HTTP requests with bounded time and memory, whatever the server sends."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -20,12 +20,12 @@ _ROBOTS_BYTES: Final = 500 << 10
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What has come; a status of 0 is no answer.
+    """An HTTP response.
 
     Attributes:
-        status: of HTTP.
-        body: its first bytes.
-        headers: by their names in lower case.
+        status: the HTTP status, or 0 if there was no response.
+        body: the start of the body.
+        headers: the headers, by lower-case name.
     """
 
     status: int
@@ -33,37 +33,37 @@ class Answer:
     headers: dict[str, str] | None = None
 
     def header(self, name: str) -> str:
-        """A header; empty where there is none."""
+        """Return a header's value, or an empty string if it is missing."""
         return (self.headers or {}).get(name, "")
 
     @property
     def may_change(self) -> bool:
-        """Whether it is worth another try."""
+        """Whether a retry might succeed."""
         return self.status in {0, 429} or self.status >= 500
 
     @property
     def wait(self) -> float:
-        """Seconds that the other side asks for before the next try; -1 where it says nothing."""
+        """The retry delay in seconds that the server requests, or -1 if it requests none."""
         text = self.header("retry-after").strip()
         return min(float(text), _LONGEST_WAIT) if text.isdecimal() else -1.0
 
 
 class Rules:
-    """What a host's robots.txt says; before it is known, nothing is allowed."""
+    """The rules in a host's robots.txt. Nothing is allowed until they are known."""
 
     def __init__(self, answer: Answer) -> None:
-        # as RFC 9309 has it: a host without the file allows everything, one that cannot give it nothing
+        # RFC 9309: a missing file allows everything, and an unreachable one allows nothing.
         self._all = 400 <= answer.status < 500 and answer.status != 429
         text = answer.body.decode("utf-8", "replace") if answer.status == 200 else ""
         self._rules = Protego.parse(text) if answer.status == 200 else None
 
     def allow(self, url: str) -> bool:
-        """Whether a page may be asked for."""
+        """Return whether a page may be fetched."""
         return self._all if self._rules is None else bool(self._rules.can_fetch(url, AGENT))
 
     @property
     def delay(self) -> float:
-        """Seconds between two requests."""
+        """The crawl delay in seconds."""
         delay = None if self._rules is None else self._rules.crawl_delay(AGENT)
         return min(delay or 0.0, _LONGEST_WAIT)
 
@@ -72,9 +72,9 @@ class Fetcher:
     """Sends requests.
 
     Args:
-        http: the capability to do so.
-        seconds: the longest that one may take.
-        size: bytes of a page that are read.
+        http: the HTTP capability.
+        seconds: the timeout of a request.
+        size: the maximum number of bytes to read from a page.
     """
 
     def __init__(self, http: Requester, seconds: float, size: int) -> None:
@@ -83,7 +83,7 @@ class Fetcher:
         self._size = size
 
     async def get(self, url: str, redirects: int = 0, size: int = 0) -> Answer:
-        """Ask for a page; a redirect is an answer, unless some are to be followed."""
+        """Fetch a page. A redirect is returned as the response unless `redirects` allows following it."""
         most = size or self._size
         request = {
             "url": url,
@@ -105,12 +105,12 @@ class Fetcher:
                     break
                 body += piece
         except WetwareError:
-            pass  # it broke off: what has come is taken
+            pass  # the transfer was interrupted: use the partial body
         finally:
             if rest:
-                release(rest)  # which ends the request
+                release(rest)  # this cancels the request
         return Answer(response.status, bytes(body), headers)
 
     async def robots(self, url: str) -> Answer:
-        """Ask for a robots.txt, wherever it has moved."""
+        """Fetch a robots.txt, following redirects."""
         return await self.get(url, redirects=5, size=_ROBOTS_BYTES)

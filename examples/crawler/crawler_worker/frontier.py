@@ -1,19 +1,19 @@
-"""What the workers agree on: which pages there are, who fetches what, and what came of it.
+"""The workers' replicated state: the known pages, their assignment to workers, and their results.
 
-Each worker has a copy, and applies the same reports in the same order (`StateMachine`).
+Each worker has a replica, and applies the same reports in the same order (`StateMachine`).
 
-Rules that hold here:
+Invariants:
 
-1. A host is one worker's at a time: the first whose claim is committed. So nobody needs to agree on a host's
-   delay, its robots.txt, or a single page (test_first_claim_of_a_host_wins).
-2. A claim is a lease: it ends when its owner is reported dead, or has said nothing for `LEASE` ticks. What
-   it had not reported is then anybody's (test_hosts_of_a_dead_worker_are_released).
+1. A host has one owner at a time: the first worker whose claim is committed. Crawl delays, robots.txt and
+   single pages therefore need no consensus (test_first_claim_of_a_host_wins).
+2. A claim is a lease. It ends when its owner is reported dead or is silent for `LEASE` ticks. Any worker can
+   then fetch the unreported pages (test_hosts_of_a_dead_worker_are_released).
 3. A page has one result: the first that is committed (test_first_result_for_a_page_wins).
-4. A page is fetched if some path of `depth` links leads to it, in whatever order the paths are found
+4. A page is fetched if a path of at most `depth` links leads to it, in whatever order the paths are found
    (test_crawled_pages_are_independent_of_fetch_order).
-5. The crawl has ended when no page waits: a report brings a page's result and its links at once
+5. The crawl ends when no page is pending, because a page's result and its links are reported atomically
    (test_crawl_ends_when_no_pages_are_left).
-6. Time is counted in ticks, which are reports, too: no clock is compared with another one.
+6. Time is counted in ticks, which are also reports, so clocks are never compared.
 
 The named tests are in `tests/examples/test_crawler_frontier.py`.
 """
@@ -29,23 +29,23 @@ __all__ = ["FORBIDDEN", "LEASE", "NOBODY", "SILENT", "Frontier", "Limits", "Page
 LEASE: Final = 5
 """Ticks for which a worker may be silent."""
 NOBODY: Final = 0
-"""Stands where a worker's number can."""
+"""The worker number that means "no worker"."""
 
 WAITING: Final = -1
 TOO_DEEP: Final = -2
 FORBIDDEN: Final = -3
 """The result of a page that robots.txt forbids."""
 SILENT: Final = 0
-"""The result of a page that has given no answer."""
+"""The result of a page that did not respond."""
 
 
 @dataclass(frozen=True)
 class Limits:
-    """How far a crawl goes. The same for all workers.
+    """The limits of a crawl, which are the same for all workers.
 
     Attributes:
-        depth: links from a start page.
-        pages: how many are fetched at the most.
+        depth: the maximum number of links from a start page.
+        pages: the maximum number of pages to fetch.
     """
 
     depth: int = 16
@@ -59,12 +59,12 @@ class Page:
     Attributes:
         url: its canonical URL.
         host: its host, as in the URL.
-        depth: links that lead to it from a start page.
-        status: that of HTTP, or one of those above.
-        worker: who has fetched it.
-        at: when, in seconds since 1970, by that worker's clock.
-        size: bytes of it that were read.
-        links: the numbers of the pages that it leads to.
+        depth: its distance in links from a start page.
+        status: the HTTP status, or one of the constants above.
+        worker: the worker that fetched it.
+        at: the fetch time in seconds since the epoch, by that worker's clock.
+        size: the number of bytes read.
+        links: the numbers of the pages that it links to.
     """
 
     url: str
@@ -79,7 +79,7 @@ class Page:
 
 @dataclass(slots=True)
 class Host:
-    """The pages of a host that wait, by number, and who has claimed it."""
+    """A host's pending page numbers, and its owner."""
 
     owner: int = NOBODY
     waiting: dict[int, None] = field(default_factory=dict)
@@ -87,7 +87,7 @@ class Host:
 
 @dataclass(slots=True)
 class Member:
-    """A worker, as the others know it."""
+    """The replicated record of a worker."""
 
     place: str = ""
     heard: int = 0
@@ -97,14 +97,14 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """What came of a page.
+    """The result of fetching a page.
 
     Attributes:
         page: its number.
         status: see `Page`.
-        at: likewise.
-        size: likewise.
-        links: the pages that it leads to: numbers of those that the worker knew, URLs of others.
+        at: see `Page`.
+        size: see `Page`.
+        links: the linked pages, as numbers if the worker knew them and as URLs otherwise.
     """
 
     page: int
@@ -116,16 +116,16 @@ class Result:
 
 @dataclass(slots=True)
 class Report:
-    """What a worker says to all.
+    """A worker's entry in the Raft log.
 
     Attributes:
         worker: its number.
-        place: where it runs.
-        results: of the pages that it has fetched.
-        claims: hosts that it wants.
-        lost: workers that have died.
-        at: when, by its clock: for the record only.
-        tick: whether a tick has passed; the one that leads says it.
+        place: the name of its node.
+        results: the results of the pages that it fetched.
+        claims: the hosts that it claims.
+        lost: the workers that have died.
+        at: the time by its clock, for information only.
+        tick: whether a tick has passed. Only the leader sets this.
     """
 
     worker: int
@@ -137,35 +137,35 @@ class Report:
     tick: bool = False
 
     def pack(self) -> bytes:
-        """As it stands in the log."""
+        """Serialise the report for the log."""
         results = [(one.page, one.status, one.at, one.size, one.links) for one in self.results]
         row = (self.worker, self.place, results, self.claims, self.lost, self.at, self.tick)
         return json.dumps(row, separators=(",", ":")).encode()
 
     @classmethod
     def unpack(cls, data: bytes | memoryview) -> "Report":
-        """Read one."""
+        """Deserialise a report."""
         worker, place, results, *more = json.loads(bytes(data))
         return cls(worker, place, [Result(*result) for result in results], *more)
 
 
 class Frontier:
-    """The state.
+    """The replicated state of a crawl.
 
     Args:
-        starts: canonical URLs of the pages with which the crawl begins.
-        limits: how far it goes.
-        workers: how many there are; their numbers begin with 1.
+        starts: the canonical start URLs.
+        limits: the limits of the crawl.
+        workers: the number of workers, which are numbered from 1.
 
     Attributes:
-        pages: all known ones, by number.
-        numbers: their numbers, by URL.
-        hosts: by name.
-        queues: names of the hosts with pages that wait, by their owner: the local queue of each worker, and
-            the global one, which is `NOBODY`'s.
+        pages: all known pages, by number.
+        numbers: the page numbers, by URL.
+        hosts: the hosts, by name.
+        queues: the names of hosts with pending pages, by owner. Each worker has a local queue, and `NOBODY`
+            owns the global one.
         members: the workers, by number.
-        left: how many pages wait.
-        changed: numbers of pages whose result, or depth, has changed since `take_changed` was asked.
+        left: the number of pending pages.
+        changed: the pages whose result or depth has changed since the last `take_changed`.
     """
 
     def __init__(self, starts: Iterable[str], limits: Limits, workers: int) -> None:
@@ -187,15 +187,15 @@ class Frontier:
         for url in self._starts:
             self._reach(self._number(url), 0)
 
-    # --- what is asked of it ---
+    # --- queries ---
     def claimable(self, worker: int) -> list[str]:
-        """The free hosts that a worker may claim, until it has its share of those with work."""
+        """Return the unowned hosts that a worker may claim, up to its share of the hosts with work."""
         alive = sum(member.lost_at is None for member in self.members.values())
         share = -(-sum(map(len, self.queues.values())) // max(alive, 1))
         return list(islice(self.queues[NOBODY], max(0, share - len(self.queues[worker]))))
 
     def least(self) -> int:
-        """How many pages wait for the living worker for which the fewest do."""
+        """The smallest number of pending pages of any live worker."""
         return min(
             sum(len(self.hosts[name].waiting) for name in self.queues[number])
             for number, member in self.members.items()
@@ -203,14 +203,14 @@ class Frontier:
         )
 
     def take_changed(self) -> list[int]:
-        """The pages whose results are new, or have changed, since this was last asked."""
+        """Return the pages whose results are new or have changed since the previous call."""
         changed = list(self.changed)
         self.changed.clear()
         return changed
 
-    # --- what happens ---
+    # --- updates ---
     def report(self, report: Report) -> None:
-        """Take a report that was committed."""
+        """Apply a committed report."""
         member = self.members[report.worker]
         member.place = report.place or member.place
         member.heard, member.lost_at = self._clock, None
@@ -248,7 +248,7 @@ class Frontier:
                 self._reach(link, depth)
 
     def _lose(self, number: int, at: float) -> None:
-        """A worker has died: what it had claimed is free again."""
+        """Mark a worker as dead and release its hosts."""
         member = self.members[number]
         if member.lost_at is None:
             member.lost_at = at
@@ -264,7 +264,7 @@ class Frontier:
         host.owner = owner
 
     def _number(self, url: str) -> int:
-        """The number of a page, which may be new."""
+        """Return a page's number, adding the page if it is new."""
         number = self.numbers.get(url)
         if number is None:
             number = self.numbers[url] = len(self.pages)
@@ -272,7 +272,7 @@ class Frontier:
         return number
 
     def _reach(self, number: int, depth: int) -> None:
-        """So many links lead to a page: let it be fetched, and what it leads to, if it was too far before."""
+        """Record a path of `depth` links to a page, and queue any pages that are now within range."""
         found = [(number, depth)]
         while found:
             number, depth = found.pop()
@@ -296,9 +296,9 @@ class Frontier:
         host.waiting[number] = None
         self.queues[host.owner][page.host] = None
 
-    # --- as a whole, for a worker that lags behind ---
+    # --- snapshots, for a lagging worker ---
     def snapshot(self) -> bytes:
-        """All of it."""
+        """Serialise the whole state."""
         state = {
             "pages": [tuple(asdict(page).values()) for page in self.pages],
             "owners": {name: host.owner for name, host in self.hosts.items()},
@@ -308,7 +308,7 @@ class Frontier:
         return json.dumps(state).encode()
 
     def restore(self, data: bytes) -> None:
-        """Become what `snapshot` has described; b"" is the beginning."""
+        """Restore the state from a snapshot; b"" restores the initial state."""
         self._reset()
         if not data:
             return

@@ -1,4 +1,4 @@
-"""URLs in one form, and the links of a page."""
+"""URL canonicalisation and link extraction."""
 
 import asyncio
 import html
@@ -16,11 +16,11 @@ from w3lib.url import canonicalize_url
 __all__ = ["MOST_LINKS", "canonical", "host_of", "links_of", "resolve"]
 
 MOST_LINKS: Final = 2000
-"""Links of one page that are followed."""
+"""The maximum number of links to follow from one page."""
 _LONGEST: Final = 2000
 _PORTS: Final = {"http": ":80", "https": ":443"}
 _PIECE: Final = 8 << 10
-"""Characters that are parsed before others have a turn."""
+"""The number of characters to parse before yielding to other tasks."""
 _KEPT: Final = 1 << 14
 
 _PLAIN: Final = re.compile(
@@ -29,7 +29,7 @@ _PLAIN: Final = re.compile(
 )
 _QUERY: Final = re.compile(r"[A-Za-z0-9_]++=[A-Za-z0-9_.-]++(?:&[A-Za-z0-9_]++=[A-Za-z0-9_.-]++)*+")
 _NAMED: Final = re.compile(r"https?://[a-z][a-z0-9.-]*/")
-"""URLs with a host's name, and neither a port nor a user's."""
+"""Matches URLs with a host name, and without a port or user name."""
 _ORIGIN: Final = re.compile(
     r"(?:(http)://([a-z][a-z0-9.-]*+)(?::80)?+|(https)://([a-z][a-z0-9.-]*+)(?::443)?+)(?=/)", re.IGNORECASE
 )
@@ -46,18 +46,18 @@ _LINK: Final = re.compile(
 )
 """A well-formed link."""
 _unescape: Final = getattr(html.parser, "_unescape_attrvalue", html.unescape)
-"""What the parser does with an attribute's character references, which is not the same in all Pythons."""
+"""The parser's function for character references in attributes, which differs between Python versions."""
 _OPAQUE: Final = "script|style|title|textarea|xmp|iframe|noembed|noframes|noscript|plaintext"
 _BORING: Final = re.compile(
     rf"(?:[^<]++|</[a-z][a-z0-9]*+{_BLANKS}*+>|<title>[^<]*+</title>"
     rf"|<(?!(?:a|area|base|{_OPAQUE})\b)[a-z][a-z0-9]*+{_ATTRIBUTES}{_BLANKS}*+/?+>)++",
     re.IGNORECASE | re.ASCII,
 )
-"""Text and well-formed tags that are no links, and do not change how what follows is read."""
+"""Matches text and well-formed tags that are not links and do not affect how the rest is parsed."""
 
 
 def _is_plain(url: str) -> bool:
-    """Whether a URL is in its canonical form beyond doubt, as most are."""
+    """Return whether a URL is certainly canonical already, as most are."""
     path, _, query = url.partition("?")
     if len(url) > _LONGEST or not _PLAIN.fullmatch(path):
         return False
@@ -68,7 +68,7 @@ def _is_plain(url: str) -> bool:
 
 
 def _tidied(url: str) -> str:
-    """A URL in whose place its ordinary form may stand; what is no ordinary one is left to the library."""
+    """Normalise a common form of URL cheaply. Unusual URLs are left to the library."""
     origin = _ORIGIN.match(url)
     if not origin:
         return url
@@ -81,10 +81,10 @@ def _tidied(url: str) -> str:
     return f"{(origin[1] or origin[3]).lower()}://{(origin[2] or origin[4]).lower()}{path}{mark}{query}"
 
 
-# The pages of a host share most of their links, and understanding a URL is dear: what was found is kept.
+# The pages of a host share most of their links, and parsing a URL is expensive, so results are cached.
 @lru_cache(maxsize=_KEPT)
 def canonical(url: str) -> str | None:
-    """The one form of a URL; None for what is none of HTTP, or too long."""
+    """Return the canonical form of a URL, or None if it is not HTTP or is too long."""
     if _is_plain(url) or _is_plain(url := _tidied(url)):
         return url
     try:
@@ -102,11 +102,11 @@ def canonical(url: str) -> str | None:
 
 
 def resolve(base: str, reference: str) -> str | None:
-    """The canonical URL to which a reference on a page leads; None where it leads to none of HTTP."""
+    """Resolve a reference on a page to a canonical URL. Return None if the target is not HTTP."""
     reference = reference.strip()
     if _SCHEME.match(reference):
-        base = ""  # it leads to the same from everywhere
-    elif reference[:1] not in {"", "?", "#"}:  # for any other, pages of one folder are the same base
+        base = ""  # the target does not depend on the base
+    elif reference[:1] not in {"", "?", "#"}:  # for these, all pages of a folder are equivalent bases
         base = base.partition("?")[0].rpartition("/")[0] + "/"
     return _resolve(base, reference)
 
@@ -117,7 +117,7 @@ def _resolve(base: str, reference: str) -> str | None:
 
 
 def _joined(folder: str, path: str) -> str | None:
-    """The URL to which an ordinary reference leads; None where its parts have to be looked at."""
+    """Resolve a simple reference. Return None if it needs full parsing."""
     if path[:1] in {"", "?"}:
         return None
     if path.startswith(("http://", "https://")):
@@ -136,13 +136,13 @@ def _joined(folder: str, path: str) -> str | None:
 
 
 def _resolved(base: str, reference: str) -> str | None:
-    """The same for any reference."""
+    """Resolve any reference."""
     if not base:
         return canonical(reference)
     try:
         parts = urlsplit(reference)
         if parts.scheme and not parts.netloc:
-            return None  # of another kind, such as mailto:, or without a host
+            return None  # another scheme, such as mailto:, or no host
         return canonical(urljoin(base, parts.geturl()))
     except ValueError:
         return None
@@ -150,16 +150,16 @@ def _resolved(base: str, reference: str) -> str | None:
 
 @lru_cache(maxsize=_KEPT)
 def host_of(url: str) -> str:
-    """The name of a canonical URL's host, without its port."""
+    """Return the host name of a canonical URL, without the port."""
     netloc = url.split("/", 3)[2]
     return (urlsplit(url).hostname or "") if netloc.startswith("[") else netloc.partition(":")[0]
 
 
 class _Anchors(HTMLParser):
-    """The targets of a page's links, as they are written.
+    """Collects the raw targets of a page's links.
 
-    What is well-formed and common is read by regular expressions, a run at a time, and the rest by the
-    parser, which would take most of a worker's time otherwise.
+    Regular expressions handle runs of common, well-formed markup, and the parser handles the rest. The parser
+    alone would take most of a worker's time.
     """
 
     def __init__(self) -> None:
@@ -168,7 +168,7 @@ class _Anchors(HTMLParser):
         self.targets: dict[str, None] = {}
 
     def parse_starttag(self, i: int) -> int:
-        """Read tags from here; where the next thing begins, or -1 if the first tag is not whole yet."""
+        """Parse tags from `i`. Return the next position, or -1 if the first tag is incomplete."""
         end, found = i, True
         while found:
             link = _LINK.match(self.rawdata, end)
@@ -182,7 +182,7 @@ class _Anchors(HTMLParser):
         return end if end > i else super().parse_starttag(i)
 
     def updatepos(self, i: int, j: int) -> int:
-        """Nobody asks for lines and columns."""
+        """Skip the tracking of lines and columns, which are not needed."""
         return j
 
     def _add(self, target: str) -> None:
@@ -202,20 +202,20 @@ class _Anchors(HTMLParser):
 
 
 async def links_of(url: str, kind: str, body: bytes, inside: Callable[[str], bool]) -> list[str]:
-    """The canonical URLs to which a page leads.
+    """Return the canonical URLs that a page links to.
 
     Args:
-        url: the page's.
+        url: the page's URL.
         kind: its Content-Type.
-        body: its bytes; the end may be missing.
-        inside: says of a host whether its pages are wanted.
+        body: its content, which may be truncated.
+        inside: returns whether a host should be crawled.
     """
     text = html_to_unicode(kind, body, default_encoding="utf-8")[1]
     anchors = _Anchors()
     for start in range(0, len(text), _PIECE):
         try:
             anchors.feed(text[start : start + _PIECE])
-        except AssertionError:  # what Pythons before 3.14 say of some broken declarations
+        except AssertionError:  # raised for some malformed declarations before Python 3.14
             break
         if start:
             await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""The results as an SQLite database: each worker writes all of them, so that every node has them whole."""
+"""The results as an SQLite database. Each worker writes all results, so every node has a full copy."""
 
 import sqlite3
 from typing import Final
@@ -25,20 +25,20 @@ def _row(number: int, page: Page) -> tuple[float, ...]:
 
 
 class Results:
-    """The database.
+    """The results database.
 
     Args:
-        path: a file that is not there yet.
+        path: the file to create, which must not exist.
     """
 
     def __init__(self, path: str) -> None:
         self._database = sqlite3.connect(path)
-        self._database.execute("PRAGMA synchronous = OFF")  # only the last write has to outlive the machine
+        self._database.execute("PRAGMA synchronous = OFF")  # only the final write must be durable
         self._database.executescript(_TABLES)
         self._known = 0
 
     def write(self, frontier: Frontier) -> None:
-        """Add what is new; a reader sees all of it or nothing."""
+        """Add the new results in one transaction."""
         pages = frontier.pages
         changed = [(number, pages[number]) for number in sorted(frontier.take_changed())]
         new = range(self._known, len(pages))
@@ -66,5 +66,5 @@ class Results:
                 database.execute("UPDATE crawl SET ended = 1")
 
     def close(self) -> None:
-        """Let go of the file."""
+        """Close the database."""
         self._database.close()

@@ -1,4 +1,4 @@
-"""A plug-in: tells how many things were ordered, and thanks for them by e-mail."""
+"""A plug-in that reports the number of orders, and sends a thank-you e-mail."""
 
 from collections.abc import Callable
 from typing import Any

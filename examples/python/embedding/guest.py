@@ -1,7 +1,7 @@
-"""A guest that was handed a store: it looks up what is kept as `greeting`, for whoever asks it.
+"""A guest that is granted a capability store, and lets its callers look up entries such as `greeting`.
 
-It offers the interface that it was handed, and forwards to it with names of its own making: whoever holds
-this process reaches no other part of the store.
+It provides the same interface, and forwards calls with a prefix added to each name. Holders of this process
+therefore cannot reach any other part of the store.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ class Front(CapStore.Server):
         self.store = store
 
     async def get(self, *, id: str, context: Any) -> Any:
-        return self.store.get(id=f"public/{id}")  # the answer is the store's: it need not be waited for here
+        return self.store.get(id=f"public/{id}")  # a tail call: the store's response need not be awaited here
 
     async def set(self, *, id: str, cap: Any, context: Any) -> Any:
         return self.store.set(id=f"public/{id}", cap=cap)

@@ -1,9 +1,9 @@
-"""Runs a guest, hands it less than there is, calls what the guest offers, and takes all back.
+"""Run a guest with an attenuated capability, call the guest, and then revoke the capability.
 
     python examples/python/embedding/run.py
 
-The guest is `guest.py`, in a process of its own. What it may do with the store is decided here, by a membrane
-around it: nothing in the store or in the guest knows of that.
+The guest is `guest.py`, in its own process. A membrane around the store decides what the guest may do with
+it; neither the store nor the guest is aware of that.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ GUEST = Path(__file__).parent / "guest.py"
 
 
 class Store(CapStore.Server):
-    """Capabilities by name."""
+    """An in-memory capability store."""
 
     def __init__(self) -> None:
         self.kept: dict[str, Any] = {}
@@ -37,11 +37,11 @@ async def main() -> None:
         store = Store()
         store.kept["public/greeting"] = store.kept["secret"] = Store()
 
-        # attenuated: it can look up, and not change; revocable: by whoever holds `lease`
+        # Attenuated: the guest can read but not write. Revocable: by the holder of `lease`.
         lease = Membrane(only(methods(CapStore, "get")))
         process = await node.spawn(GUEST, capabilities={"store": lease.wrap(store)})
 
-        # what the guest offers, as soon as it does
+        # Wait for the capability that the guest provides.
         front = await process.capability(CapStore)
         print("greeting:", bool((await front.get(id="greeting")).cap))
         print("secret:", bool((await front.get(id="secret")).cap))
@@ -56,7 +56,7 @@ async def main() -> None:
         except CallError as error:
             print("get:", error)
 
-        # the guest itself is as well as before, until it is ended
+        # The guest itself keeps running until it is killed.
         process.kill()
         try:
             await process.capability(CapStore)

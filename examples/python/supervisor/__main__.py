@@ -1,9 +1,9 @@
-"""Workers, each in a process of its own: called, watched, linked, and replaced when one fails.
+"""Call, monitor and link workers in separate processes, and replace one that fails.
 
     ww run --grant executor examples/python/supervisor
 
-A worker is this same program with an argument. It holds one capability, the journal of its supervisor, and
-nothing else: no executor, no files, no other worker. It offers one of its own, which counts primes.
+A worker is this same program with an argument. Its only capability is the supervisor's journal: it has no
+executor, no files and no access to other workers. It provides a capability that counts primes.
 
 The schema is `primes.capnp`; `python -m wetware.capnp.generate primes.capnp` writes `primes_capnp.py`.
 """
@@ -22,7 +22,7 @@ from wetware.guest import Host, Process, connect
 log = logging.getLogger("supervisor")
 
 
-# --- what the two sides serve ---
+# --- the capabilities of both sides ---
 class Book(Journal.Server):
     """The supervisor's journal, as one worker sees it."""
 
@@ -53,12 +53,12 @@ async def work(host: Host, task: str) -> None:
     if task == "fail":
         raise RuntimeError("this worker has a bad day")  # its traceback goes to stderr, its exit code is 1
     await host.provide(Counter(journal))
-    await asyncio.Event().wait()  # it serves until it is ended
+    await asyncio.Event().wait()  # serve until killed
 
 
 # --- the supervisor ---
 class Supervisor:
-    """Workers by name, and the leases by which they hold the journal."""
+    """Tracks workers by name, with the membranes through which they hold the journal."""
 
     def __init__(self, host: Host) -> None:
         self.host = host
@@ -66,8 +66,8 @@ class Supervisor:
         self.leases: dict[str, Membrane] = {}
 
     async def start(self, name: str, task: str = "serve") -> Worker:
-        """Start a worker; what it offers. Fails, and says why, if it ends before it has offered anything."""
-        lease = self.leases[name] = Membrane()  # what goes through it can be taken back
+        """Start a worker and return its capability. Fails with the exit reason if it ends first."""
+        lease = self.leases[name] = Membrane()  # capabilities that pass through it can be revoked
         self.workers[name] = await self.host.spawn(
             name=name,
             args=[task],
@@ -77,15 +77,15 @@ class Supervisor:
         return await self.workers[name].capability(Worker)
 
     async def replace(self, name: str) -> Worker:
-        """Wait for the end of a worker, and start another one under its name."""
-        ended = await self.workers[name].monitor()  # answers at once if that was long ago
+        """Wait for a worker to end, and start a new one with the same name."""
+        ended = await self.workers[name].monitor()  # returns immediately if it has already ended
         log.info("%s %s; it is replaced", name, ended)
         return await self.start(name)
 
 
 async def supervise(host: Host) -> None:
     supervisor = Supervisor(host)
-    # started at the same time; what goes wrong with one is its own affair
+    # The workers start concurrently, and a failure of one does not affect the others.
     one, two, three = await asyncio.gather(
         supervisor.start("one"),
         supervisor.start("two"),
@@ -95,33 +95,33 @@ async def supervise(host: Host) -> None:
     if isinstance(three, CallError):
         three = await supervisor.replace("three")
 
-    # calls of the three run in three processes, on as many processors as there are
+    # The three calls run in three processes, in parallel on the available CPUs.
     answers = await asyncio.gather(
         *[each.count(below=below) for each, below in ((one, 100), (two, 1000), (three, 5000))]
     )
     print("primes:", [answer.primes for answer in answers])
 
-    # an exception of a worker is an error of the call; the worker lives on
+    # An exception in a worker fails the call, but the worker keeps running.
     try:
         await one.count(below=1_000_000)
     except CallError as error:
         print("refused:", error)
 
-    # what was lent is taken back: the worker goes on without it
+    # After the journal is revoked, the worker continues without it.
     supervisor.leases["one"].revoke()
     try:
         await one.count(below=10)
     except CallError as error:
         print("without its journal:", error)
 
-    # the end of either is the end of both
+    # Linked processes end together.
     workers = supervisor.workers
     await workers["two"].link(workers["three"])
     await workers["two"].kill()
     print("three is", (await workers["three"].monitor()).kind)
 
     print("still there:", [info.name for info in (await host.executor.ps()).procs][1:])
-    # leaving ends the one that is left: a process never outlives its parent
+    # Exiting kills the remaining worker, because a process never outlives its parent.
 
 
 async def main(arguments: list[str]) -> None:

@@ -1,8 +1,7 @@
-"""One replica of the store, as a process of wetware. Its arguments: its number, and those of the founders.
+"""One replica of the store, as a guest. Its arguments are its member id and those of the founders.
 
-It was handed one directory, for its log, and nothing else: no network, no executor, no other node. Which
-members it can reach is what it is told by `meet`. A member without founders starts empty and waits to be
-added.
+It is granted only a directory for its log: no network, no executor and no other node. It can reach only the
+members that it is given through `meet`. A member without founders starts empty and waits to be added.
 """
 
 import asyncio
@@ -19,7 +18,7 @@ from wetware.schema.raft_capnp import Raft
 
 
 class Door(Replica.Server):
-    """What the operator of this replica is given."""
+    """The capability for this replica's operator."""
 
     def __init__(self, node: RaftNode, peers: dict[int, Raft]) -> None:
         self.node = node
@@ -41,7 +40,7 @@ async def main(member: int, founders: list[int]) -> None:
     async def find(other: int) -> Raft | None:
         raft = peers.get(other)
         if raft is not None:
-            await raft.id()  # one that has ended fails here, and so is not found
+            await raft.id()  # fails if the member has ended, so that it is not returned
         return raft
 
     node = RaftNode(member, find, machine=Store(), store=DurableLog.open("/log"), founders=founders)

@@ -1,14 +1,14 @@
-"""What is replicated: keys with values, and counters."""
+"""The replicated state machine: a key-value map with counters."""
 
 from wetware.errors import LocalError
 from wetware.raft.node import Item, ItemMap
 
 
 class Store(ItemMap):
-    """Keys with values; a key that begins with "+" is a counter, to which a put adds."""
+    """A key-value map. A key that starts with "+" is a counter, which a put increments."""
 
     def apply(self, item: Item) -> bytes | None:
-        """Set a key, or add to a counter and answer its new value."""
+        """Set a key, or add to a counter and return its new value."""
         if not item.key.startswith(b"+"):
             super().apply(item)
             return None
