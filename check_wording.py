@@ -1,100 +1,43 @@
-"""Reject non-standard wording in finished files: `python check_wording.py [PATH ...]`.
+"""Reject non-standard wording in the repository: `python check_wording.py [PATH ...]`.
 
-Without arguments, this checks the paths in `FINISHED`. Add a file or a folder to that list once it passes.
+Without arguments, this checks the whole repository, except for the files in `EXEMPT`.
 Only forms that are wrong in any context are rejected; everything else is left to review.
 """
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent
 
-FINISHED = (
-    "docs/capstore.md",
-    "docs/channels.md",
-    "docs/cluster.md",
-    "docs/glossary.md",
-    "docs/http.md",
-    "docs/isolation.md",
-    "docs/leashes.md",
-    "docs/pool.md",
-    "docs/python.md",
-    "docs/remote.md",
-    "docs/run.md",
-    "docs/sandbox.md",
-    "docs/serving.md",
-    "docs/sessions.md",
-    "src/wetware/base/backoff.py",
-    "src/wetware/base/base58.py",
-    "src/wetware/base/compilers.py",
-    "src/wetware/base/deadline.py",
-    "src/wetware/base/installing.py",
-    "src/wetware/base/lines.py",
-    "src/wetware/base/locks.py",
-    "src/wetware/base/plain_data.py",
-    "src/wetware/base/process_group.py",
-    "src/wetware/base/records.py",
-    "src/wetware/base/scratch.py",
-    "src/wetware/base/snippet_request.py",
-    "src/wetware/base/stopwatch.py",
-    "src/wetware/base/text.py",
-    "src/wetware/base/uninterrupted.py",
-    "src/wetware/base/units.py",
-    "src/wetware/capnp/generate",
-    "src/wetware/capnp/wire",
-    "src/wetware/client/core",
-    "src/wetware/client/failover.py",
-    "src/wetware/client/frozen_nodes.py",
-    "src/wetware/client/node_search.py",
-    "src/wetware/client/provider.py",
-    "src/wetware/client/reconnecting.py",
-    "src/wetware/client/remote_sessions.py",
-    "src/wetware/client/remote_site.py",
-    "src/wetware/client/sending_once.py",
-    "src/wetware/client/sent_directories.py",
-    "src/wetware/client/supervisor.py",
-    "src/wetware/cluster/core/__init__.py",
-    "src/wetware/cluster/core/anti_entropy.py",
-    "src/wetware/cluster/core/datagrams.py",
-    "src/wetware/cluster/core/dissemination.py",
-    "src/wetware/cluster/core/failure_detector.py",
-    "src/wetware/cluster/core/gossip.py",
-    "src/wetware/cluster/core/handshake.py",
-    "src/wetware/cluster/core/heartbeat.py",
-    "src/wetware/cluster/core/indirect_probes.py",
-    "src/wetware/cluster/core/load.py",
-    "src/wetware/cluster/core/local_health.py",
-    "src/wetware/cluster/core/login.py",
-    "src/wetware/cluster/core/member_list.py",
-    "src/wetware/cluster/core/messages.py",
-    "src/wetware/cluster/core/own_heartbeat.py",
-    "src/wetware/cluster/core/query.py",
-    "src/wetware/cluster/core/ring.py",
-    "src/wetware/cluster/core/routing_table.py",
-    "src/wetware/cluster/core/settings.py",
-    "src/wetware/cluster/core/tombstones.py",
-    "src/wetware/cluster/environment.py",
-    "src/wetware/cluster/keys/cluster_key.py",
-    "src/wetware/cluster/keys/envelope.py",
-    "src/wetware/cluster/keys/identity.py",
-    "src/wetware/cluster/keys/key_file.py",
-    "src/wetware/cluster/net",
-    "src/wetware/errors.py",
-    "src/wetware/pool",
-    "src/wetware/process",
-    "src/wetware/raft/core",
-    "src/wetware/services/http",
-    "src/wetware/services/outbound",
-    "src/wetware/services/tcp",
-    "src/wetware/services/volumes.py",
-    "src/wetware/serving/core",
+SUFFIXES = frozenset(
+    {".py", ".md", ".txt", ".toml", ".yml", ".yaml", ".sh", ".service", ".capnp", ".wit", ".wat"}
+    | {".c", ".h", ".cpp", ".go", ".rs", ".zig", ".erl", ".js", ".mjs", ".css", ".html", ""}
 )
+"""The kinds of file that contain prose. Scripts, `NOTICE` and `Containerfile` have no suffix."""
 
-SUFFIXES = frozenset({".py", ".md"})
+SKIPPED_FOLDERS = frozenset({"build", "dist", "node_modules", "target", "venv", "__pycache__"})
+"""Folders of generated files. Hidden folders such as `.venv` are skipped too, except `HIDDEN_SOURCES`."""
+
+HIDDEN_SOURCES = frozenset({".ci", ".github"})
+
+EXEMPT = (
+    # These contain the rejected forms as patterns and examples.
+    "check_wording.py",
+    "tests/test_wording.py",
+    # Earlier versions wrote these files, and compatibility tests need them unchanged.
+    "tests/compat/data_v*",
+    "tests/compat/session_v*",
+    "tests/capnp/version1*",
+    # Copied from Cap'n Proto.
+    "src/wetware/capnp/standard/include/*",
+)
+"""Patterns for the paths that are not checked, relative to `ROOT`. A `*` also matches slashes."""
 
 _GAP = r"(?:\s+(?:#:?\s+)?)"
 """The space between two words, which may be a line break inside a comment."""
@@ -126,20 +69,41 @@ def find_problems(text: str) -> list[tuple[int, str]]:
     )
 
 
+def is_skipped(folder: Path) -> bool:
+    """Return whether a folder holds generated or installed files rather than sources."""
+    hidden = folder.name.startswith(".") and folder.name not in HIDDEN_SOURCES
+    return hidden or folder.name in SKIPPED_FOLDERS or (folder / "pyvenv.cfg").exists()
+
+
+def find_files(folder: Path) -> Iterator[Path]:
+    """Yield the files with prose below a folder. This does not use git, so it works in a source archive."""
+    for parent, folders, names in os.walk(folder):
+        folders[:] = sorted(name for name in folders if not is_skipped(Path(parent, name)))
+        for name in sorted(names):
+            file = Path(parent, name)
+            relative = Path(os.path.relpath(file, ROOT)).as_posix()
+            exempt = any(fnmatchcase(relative, pattern) for pattern in EXEMPT)
+            # Sockets and broken links have no suffix either, and cannot be read.
+            if file.suffix in SUFFIXES and not exempt and file.is_file():
+                yield file
+
+
 def check_path(path: Path) -> Iterator[str]:
-    """Yield a message for each problem in a file, or in the Python and Markdown files of a folder."""
+    """Yield a message for each problem in a file, or in the text files of a folder."""
     if not path.exists():
         yield f"{path}: no such file or folder"
         return
-    files = sorted(file for file in path.rglob("*") if file.suffix in SUFFIXES) if path.is_dir() else [path]
-    for file in files:
-        for line, problem in find_problems(file.read_text(encoding="utf-8")):
+    for file in find_files(path) if path.is_dir() else [path]:
+        content = file.read_bytes()
+        if b"\0" in content:  # a binary file without a suffix, such as `.coverage`
+            continue
+        for line, problem in find_problems(content.decode(errors="replace")):
             yield f"{file}:{line}: {problem}"
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Print the problems in the given paths, or in `FINISHED`, and return the exit code."""
-    paths = [Path(name) for name in arguments] or [ROOT / name for name in FINISHED]
+    """Print the problems in the given paths, or in the repository, and return the exit code."""
+    paths = [Path(name) for name in arguments] or [ROOT]
     messages = [message for path in paths for message in check_path(path)]
     sys.stdout.writelines(f"{message}\n" for message in messages)
     return 1 if messages else 0

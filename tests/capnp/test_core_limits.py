@@ -164,7 +164,7 @@ async def test_call_limit_is_enforced_through_the_public_api():
     ("head", "limit"), [(b"\0\0\0\0\xff\xff\xff\x3f", "message_bytes"), (b"\xff\xff\0\0\1\0\0\0", "segments")]
 )
 def test_connection_records_which_limit_a_message_exceeded(head, limit):
-    """Whoever runs the connection can tell a peer that goes too far from one that is garbled."""
+    """The connection's owner can distinguish an exceeded limit from a malformed message."""
     peer = Peer(Agenda())
     peer.feed(head)
     assert isinstance(peer.connection.exceeded, LimitError)

@@ -1,9 +1,8 @@
-"""The protocol's races as transcripts: each file in `transcripts/` is a story that the core tells word for
-word.
+"""The protocol's races as transcripts: the core must reproduce each file in `transcripts/` exactly.
 
-A line that begins at the margin is what a vat does, the indented lines behind it are what follows: every
-message sent, every call that arrives, every result. `REWRITE_TRANSCRIPTS=1` writes the files anew: commit
-that only if you understand what caused it.
+An unindented line is a vat's action. The indented lines after it are its effects: every message sent, call
+delivered and result. `REWRITE_TRANSCRIPTS=1` regenerates the files; commit the changes only if you understand
+their cause.
 """
 
 import gc

@@ -136,7 +136,7 @@ int main(int argc, char **argv) {
         puts("lives on");
         return 0;
     }
-    if (!strcmp(mode, "noise")) {                    /* bytes that are no messages */
+    if (!strcmp(mode, "noise")) {                    /* bytes that are not messages */
         srand(count);
         for (int i = 0; i < 20000; i++) {
             uint32_t noise = rand() & rand();

@@ -16,7 +16,7 @@ import (
 
 const (
 	raftInterface = 0xbfb4702210603dcb
-	patience      = time.Second // after which what may be lost is sent anew
+	patience      = time.Second // the retry interval for messages that may be lost
 )
 
 // member is one of a Raft group, which its peers reach as a capability.
@@ -31,7 +31,7 @@ type member struct {
 	mutex  sync.Mutex
 	peers  map[uint64]capnp.Client
 	voters []uint64
-	change chan struct{} // closed, and made anew, when the voters have changed
+	change chan struct{} // closed and replaced when the voters have changed
 }
 
 // newMember makes the first member of a group, or one that is to join.
@@ -125,7 +125,7 @@ func (m *member) peer(id uint64) (capnp.Client, error) {
 	return found, err
 }
 
-// send sends one message; Raft sends anew what was lost.
+// send sends one message; Raft resends lost messages.
 func (m *member) send(message raftpb.Message) {
 	content, err := message.Marshal()
 	check("marshal", err)
