@@ -1,4 +1,4 @@
-"""A granted number of uses, shared by all holders of the grant."""
+"""Counts the uses of a grant against its limit. All holders of the grant share the count."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ __all__ = ["find_go", "find_zig"]
 
 
 def find_go() -> str | None:
-    """Where the `go` command is: on the PATH, beside this Python, or where its installer puts it."""
+    """Return the path of `go`, searching PATH, this Python's directory and `/usr/local/go/bin`."""
     places = os.pathsep.join([str(Path(sys.executable).parent), "/usr/local/go/bin"])
     return shutil.which("go") or shutil.which("go", path=places)
 

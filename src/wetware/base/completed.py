@@ -1,4 +1,4 @@
-"""The result of a method that has already acted, for callers that await it anyway."""
+"""An awaitable return value for synchronous methods whose callers may still await the result."""
 
 from __future__ import annotations
 

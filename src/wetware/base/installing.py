@@ -1,4 +1,4 @@
-"""The command that adds a package to the Python that this program runs in, on this machine."""
+"""Builds the shell command that installs a package into the running Python environment."""
 
 from __future__ import annotations
 

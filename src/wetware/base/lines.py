@@ -11,10 +11,10 @@ __all__ = ["lines"]
 
 
 async def lines(read: Callable[[], Awaitable[bytes]]) -> AsyncIterator[bytes]:
-    r"""The lines of a stream, as a binary file gives them: each ends with `\n`, the last one perhaps without.
+    r"""Yield the lines of a stream. As in a binary file, every line but the last must end with `\n`.
 
     Args:
-        read: gives the next piece; an empty one at the end of the stream.
+        read: returns the next chunk, or empty bytes at the end of the stream.
     """
     # the chunks of the current line, joined once at its end to avoid quadratic copying
     begun: list[bytes] = []

@@ -1,4 +1,4 @@
-"""File locks, which the operating system releases however their holder exits.
+"""File locks. The operating system releases a lock when its holder exits, even after a crash.
 
 Some file systems (FUSE, some NFS setups) have no locks. There, locking always succeeds and `is_locked`
 returns None.
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 __all__ = ["CAN_LOCK", "is_locked", "lock", "one_at_a_time", "share"]
 
 CAN_LOCK = sys.platform != "win32"
-"""Whether this system has such locks."""
+"""Whether this platform supports file locks."""
 
 
 def lock(file: IO[bytes] | int) -> bool:

@@ -69,7 +69,7 @@ def _packed(value: object) -> object:
 
 
 def _with_digits(packed: Any) -> Any:
-    """Packed data with its large numbers in hexadecimal digits."""
+    """Return a copy of packed data in which very large integers are written in hexadecimal."""
     if isinstance(packed, int):
         return {"$int": hex(packed)} if abs(packed) >= _LARGE else packed
     if isinstance(packed, list):

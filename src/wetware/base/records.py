@@ -1,16 +1,17 @@
-"""`@record`: a class as `@dataclass` makes it, at a sixth of the cost.
+"""`@record`: a replacement for `@dataclass` that defines a class in a sixth of the time.
 
-The standard decorator writes and compiles six functions for each class, which would add a tenth to the
-processor time of `ww run` with a small program. Here `__init__` alone is written; the rest works from the
-fields' names.
+The standard decorator generates and compiles six functions for each class, which would add a tenth to the CPU
+time of `ww run` with a small program. `@record` generates only `__init__`. The other methods are shared, and
+look up the field names at run time.
 
 Invariants:
 
-1. A class is used as if `dataclass` had made it: `fields`, `replace`, `asdict`, `match`, pickling, and type
-   checkers that take it for one (test: `test_records.py`).
-2. `__init__` is written when the first object is made: of most classes, a short command makes none.
-3. Types are written as text (`from __future__ import annotations`), and of `field` there is `default_factory`
-   alone.
+1. A record class behaves like a dataclass: it supports `fields`, `replace`, `asdict`, `match` and pickling,
+   and type checkers treat it as a dataclass (test: `test_records.py`).
+2. `__init__` is generated when the first instance is created, because a short command never instantiates most
+   classes.
+3. Annotations must be strings (`from __future__ import annotations`), and `field` supports only
+   `default_factory`.
 """
 
 from __future__ import annotations
@@ -51,7 +52,8 @@ class _Fields:
             import dataclasses
 
             made: dict[str, Any] = {}
-            for name, (default, kind, kw_only) in self._owner.__record_fields__.items():  # type: ignore[attr-defined]  # of every record
+            # every record has this attribute
+            for name, (default, kind, kw_only) in self._owner.__record_fields__.items():  # type: ignore[attr-defined]
                 if isinstance(default, _Factory):
                     made[name] = dataclasses.field(default_factory=default.make, kw_only=kw_only)
                 elif default is _MISSING:
@@ -65,7 +67,7 @@ class _Fields:
 
 
 class _Parameters:
-    """`__dataclass_params__`, as far as others read it."""
+    """A stand-in for `__dataclass_params__`, with the one attribute that other code reads."""
 
     __slots__ = ("frozen",)
 
@@ -108,14 +110,14 @@ def _set_state(self: Any, state: list[Any]) -> None:
 
 
 def _values(names: list[str]) -> Callable[[Any], tuple[Any, ...]]:
-    """The function that gives the values of all fields."""
+    """Return a function that gets the values of all fields as a tuple."""
     if len(names) > 1:
         return attrgetter(*names)
     return lambda self: tuple([getattr(self, name) for name in names])
 
 
 def _initializer(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
-    """`__init__` of a class."""
+    """Generate the `__init__` method of a record class."""
     names: dict[str, Any] = {f"_set_{name}": getattr(made, name).__set__ for name in fields}
     plain: list[str] = []
     keywords: list[str] = []
@@ -135,13 +137,14 @@ def _initializer(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
         lines.append(" self.__post_init__()")
     parameters = ", ".join(["self", *plain, *(["*", *keywords] if keywords else [])])
     source = f"def __init__({parameters}):\n" + ("\n".join(lines) or " pass")
-    # where text is executed as a program ends, CPython forgets that a KeyboardInterrupt has ended it
+    # Compile first: if `exec` gets a string while the program exits, CPython forgets that a KeyboardInterrupt
+    # ended the program.
     exec(compile(source, "<string>", "exec"), names)  # noqa: S102 - as `dataclass` does
     return names["__init__"]
 
 
 class _Signature:
-    """`__signature__`, for which `inspect` asks before it looks at `__init__`: that is written by then."""
+    """A `__signature__` descriptor that generates `__init__` just before `inspect` reads that method."""
 
     __slots__ = ("_write",)
 
@@ -155,13 +158,13 @@ class _Signature:
 if not TYPE_CHECKING:
 
     def field(*, default_factory: Callable[[], Any]) -> Any:
-        """As `dataclasses.field`, of which this is all that is used."""
+        """Declare a field like `dataclasses.field`. Only `default_factory` is supported."""
         return _Factory(default_factory)
 
     def record(
         cls: type | None = None, /, *, frozen: bool = False, slots: bool = False, kw_only: bool = False
     ) -> Any:
-        """As `dataclasses.dataclass`, for classes with slots."""
+        """Decorate a class like `dataclasses.dataclass`. The class must use slots."""
         if not slots:
             raise TypeError("a record must use slots")
         if cls is None:
@@ -184,7 +187,7 @@ def _made(cls: type, *, frozen: bool, kw_only: bool) -> type:
 
     def __init__(self: Any, /, *values: Any, **named: Any) -> None:  # noqa: N807 - which it is
         write()
-        made.__init__(self, *values, **named)  # type: ignore[misc]  # that of this very class
+        made.__init__(self, *values, **named)  # type: ignore[misc]  # the generated method
 
     if "__init__" not in content:
         content["__init__"], content["__signature__"] = __init__, _Signature(write)
@@ -203,6 +206,7 @@ def _made(cls: type, *, frozen: bool, kw_only: bool) -> type:
         content["__setattr__"] = content["__delattr__"] = _refuse_setting
     content["__getstate__"], content["__setstate__"] = _state, _set_state
     made: type = type(cls)(cls.__name__, cls.__bases__, content)
-    made.__dataclass_fields__ = _Fields(made)  # type: ignore[attr-defined]  # by which a dataclass is known
-    made.__dataclass_params__ = _FROZEN if frozen else _OPEN  # type: ignore[attr-defined]  # for those derived of it
+    made.__dataclass_fields__ = _Fields(made)  # type: ignore[attr-defined]  # marks a dataclass
+    # read by subclasses
+    made.__dataclass_params__ = _FROZEN if frozen else _OPEN  # type: ignore[attr-defined]
     return made

@@ -1,7 +1,8 @@
 """A fast encoding for the common first request to a snippet interpreter, which has only source code.
 
-It is plain data like any other request, but a fresh interpreter takes as long to parse that as to compile
-several lines of source. The constant part therefore comes last, and is only compared.
+The request is plain data like any other, but a fresh interpreter takes as long to parse it as to compile
+several lines of source. The constant part of the request therefore comes last, so that the decoder can
+compare that part instead of parsing it.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _DIGITS: Final = 32
 
 
 def usual() -> dict[str, Any]:
-    """The request of a snippet that is given nothing, besides the token and the source."""
+    """Return the default fields of a request, which are all fields except the token and the source."""
     return {
         "name": NAME,
         "values": {},
@@ -48,7 +49,7 @@ _SOURCE_AT: Final = _TOKEN_END + len(_BETWEEN)
 
 
 def encode(token: str, source: str) -> bytes:
-    """The request. Raises `LocalError` for text that cannot be sent."""
+    """Encode a request. Raises `LocalError` if the source text cannot be sent."""
     return b"".join(
         (_BEGIN.encode(), token.encode(), b'","source":', plain_data.encode(source), _END.encode())
     )

@@ -48,10 +48,10 @@ class Stopwatch:
 
     @property
     def runs(self) -> bool:
-        """Whether it runs."""
+        """Whether the stopwatch is running."""
         return self._holders > 0
 
     @property
     def seconds(self) -> float:
-        """The time so far."""
+        """The total number of seconds measured so far."""
         return self._sum + (self._clock() - self._since if self._holders else 0.0)

@@ -31,7 +31,10 @@ _MARKS: Final = (
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
 _LATIN: Final = (False, True, False, True)
-"""Which bytes of two ASCII characters are zero in UTF-16. UTF-8 text has no zero bytes."""
+"""The positions of the zero bytes when two ASCII characters are encoded in UTF-16.
+
+UTF-8 text has no zero bytes.
+"""
 _TYPED: Final = re.compile("[\u201c-\u201f\u2018-\u201b\xa0\u2000-\u200b\u202f\u3000]")
 """Curly quotes, and spaces that parsers do not treat as whitespace."""
 _COOKIE: Final = re.compile(rb"\A(?:[ \t\f]*#[^\r\n]*\r?\n)?[ \t\f]*#.*?coding[:=][ \t]*([-\w.]+)")
@@ -81,7 +84,7 @@ def without_mark(content: bytes) -> bytes:
 
 
 def pem(content: bytes, called: str) -> bytes:
-    """Keys and certificates in PEM form, as OpenSSL reads them; comments may be in any encoding.
+    """Normalize PEM keys and certificates so that OpenSSL can read them. Comments may use any encoding.
 
     Raises:
         NotTextError: the content is not PEM, or is protected by a password.

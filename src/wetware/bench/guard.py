@@ -72,7 +72,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
 
 
 def worse(found: Counts, committed: Counts) -> list[str]:
-    """Describe the counts that have grown by more than the tolerance."""
+    """Return a description of each count that has grown by more than the tolerance."""
     return [
         f"{CASES[name][0]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
         for name, ours in found.items()

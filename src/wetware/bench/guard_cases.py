@@ -212,7 +212,7 @@ class _Voice:
 
 @asynccontextmanager
 async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
-    """Let known nodes monitor each other in simulated time, without loss or delay."""
+    """Simulate nodes that monitor each other over a network without loss or delay."""
     peers = [PeerId.of_public_key(bytes([number]) * 32) for number in range(8)]
     nodes = {
         peer: Gossip(peer, _Voice(peer), 1, random.Random(number), 0.0, contacts=peers[:1])  # noqa: S311 - a seed

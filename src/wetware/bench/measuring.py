@@ -41,7 +41,7 @@ median = statistics.median
 
 
 def percentile(values: Iterable[float], share: float) -> float:
-    """Return the value that this fraction of the values falls below."""
+    """Return a percentile of the values. `share` is a fraction, such as 0.99."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, int(len(ordered) * share))]
 
@@ -60,7 +60,7 @@ def turns(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]
 
 
 async def by_turns(ways: Mapping[str, Callable[[], Awaitable[T]]], rounds: int) -> dict[str, list[T]]:
-    """Do the same as `turns`, for coroutines."""
+    """Run asynchronous variants interleaved, and return each variant's results by round."""
     found: dict[str, list[T]] = {name: [] for name in ways}
     for name in _order(ways, rounds):
         found[name].append(await ways[name]())

@@ -40,7 +40,7 @@ _RUNTIME_BYTES: Final = 1 << 20
 
 @dataclass(slots=True)
 class ThreadTimes:
-    """One thread's seconds running and runnable, its number of samples, and where it slept."""
+    """The statistics of one thread: seconds running, seconds runnable, samples taken and sleep causes."""
 
     running: float = 0.0
     delayed: float = 0.0
@@ -56,7 +56,7 @@ class ThreadTimes:
 
 
 class Threads:
-    """The threads of a process, from `begin` to the last `sample`."""
+    """Collects statistics on the threads of a process, from the first call of `sample` to the last."""
 
     def __init__(self, pid: int) -> None:
         self._folder = Path(f"/proc/{pid}/task")

@@ -112,7 +112,7 @@ def at_once(client: C) -> C:
 
 
 def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
-    """Raise an error. This is the placeholder until the RPC layer is loaded."""
+    """Raise an error, because servers cannot become capabilities until the RPC layer is loaded."""
     raise LocalError(
         f"cannot turn {type(server).__qualname__} into a capability before the RPC layer is imported"
     )
@@ -132,7 +132,7 @@ def resolved(hook: hooks.Hook | None) -> hooks.Hook | None:
 
 
 def hook_of(value: Any) -> hooks.Hook | None:
-    """Return the hook of a client or server object for the capability table, or None for None.
+    """Return the hook of a client or server object, for the capability table. None is returned as is.
 
     Raises:
         EncodeError: the value is not a capability.

@@ -114,7 +114,10 @@ def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[st
 
 
 def values_of(packed: Mapping[str, Field], names: dict[str, Any]) -> str:
-    """Return the source of `pack`'s arguments: XORed with defaults, each byte's bools combined."""
+    """Return the source code of the arguments to `pack`.
+
+    Each value is XORed with its default, and booleans that share a byte are combined.
+    """
     out: list[str] = []
     last = -1
     for name, one in packed.items():

@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 
 class Value(Generic[R, B, W]):
-    """A field, generic in its type in a reader, its type in a builder, and the types it can be assigned."""
+    """A field with three type parameters: the type in a reader, in a builder, and in an assignment."""
 
     @overload
     def __get__(self, instance: None, owner: type) -> property: ...

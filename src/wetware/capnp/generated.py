@@ -105,7 +105,7 @@ class StructReader(values.StructReader):
 
 
 class StructBuilder(struct_builder.StructBuilder):
-    """The second base of generated builder classes."""
+    """The mixin that every generated builder class extends in addition to its reader class."""
 
     __slots__ = ()
 
@@ -196,7 +196,7 @@ if TYPE_CHECKING:
         """Declare the method that initializes a field."""
 
     def pipelined(*path: int) -> Any:
-        """Declare a capability in pending results, or a struct that contains some, by its pointer index."""
+        """Declare a pipelined capability, or a struct that contains capabilities, by its pointer index."""
 
     def method(number: int, spelled: str = "") -> Callable[[F], F]:
         """Declare a method's number, and its schema name if that cannot be derived from the Python name."""

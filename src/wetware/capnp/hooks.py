@@ -49,7 +49,7 @@ class Postponed:
 
 
 LATER: Final = Postponed()
-"""The return value of a handler that keeps its context, to answer the call later with `finish`."""
+"""A handler returns this value to indicate that it will answer the call later, with `finish`."""
 
 AT_ONCE = 2
 """A hint to `Hook.send`: write the call, and any other buffered messages, before `send` returns."""
@@ -136,7 +136,7 @@ class Hook:
 
 
 class Method(Protocol):
-    """Generated code's description of a method. Used for traces and errors, never for dispatch."""
+    """The description of a method in generated code. It is used for traces and errors, not for dispatch."""
 
     interface_id: int
     method_id: int

@@ -82,12 +82,12 @@ class Member:
         self.replace(self.owner, self.make())
 
     def replace(self, owner: type, made: Any) -> None:
-        """Set `made` on a class under all of this object's names."""
+        """Set `made` as a class attribute under the member's name and each of its aliases."""
         for name in self.names():
             setattr(owner, name, made)
 
     def names(self) -> list[str]:
-        """Return this object's names in its class."""
+        """Return the member's name and aliases in its class."""
         return [name for name, value in self.owner._declared.items() if value is self]
 
     def make(self) -> Any:

@@ -199,7 +199,7 @@ def put_f64(struct: StructBuilder, offset: int, value: float, field: str) -> Non
 
 
 def put_masked_f32(struct: StructBuilder, offset: int, value: float, bits: int, field: str) -> None:
-    """Write a Float32 whose default has these bits."""
+    """Write a Float32 field. `bits` is the bit pattern of the field's default."""
     try:
         U32.pack_into(struct._s, struct._o + offset, mask_f32(value, bits))
     except PACK_ERRORS:
@@ -207,7 +207,7 @@ def put_masked_f32(struct: StructBuilder, offset: int, value: float, bits: int, 
 
 
 def put_masked_f64(struct: StructBuilder, offset: int, value: float, bits: int, field: str) -> None:
-    """Write a Float64 whose default has these bits."""
+    """Write a Float64 field. `bits` is the bit pattern of the field's default."""
     try:
         U64.pack_into(struct._s, struct._o + offset, mask_f64(value, bits))
     except PACK_ERRORS:
@@ -225,12 +225,12 @@ def mask_f64(value: float, bits: int) -> int:
 
 
 def unmask_f32(segment: Segment, offset: int, bits: int) -> float:
-    """Read a Float32 whose default has these bits."""
+    """Read a Float32 field. `bits` is the bit pattern of the field's default."""
     return cast("float", F32.unpack(U32.pack(unpack_u32(segment, offset)[0] ^ bits))[0])
 
 
 def unmask_f64(segment: Segment, offset: int, bits: int) -> float:
-    """Read a Float64 whose default has these bits."""
+    """Read a Float64 field. `bits` is the bit pattern of the field's default."""
     return cast("float", F64.unpack(U64.pack(unpack_u64(segment, offset)[0] ^ bits))[0])
 
 
@@ -257,7 +257,7 @@ def any_builder(struct: StructBuilder, offset: int, default: bytes | None = None
 
 
 def list_of_struct(reader: type[R]) -> StructListType[R, Any]:
-    """Return the list type for a struct, for cases in which it cannot be a constant."""
+    """Return the cached list type for a struct class, creating it on first use."""
     made = _LISTS.get(reader)
     if made is None:
         builder: Any = reader
@@ -340,7 +340,7 @@ class Server(hooks.ServerBase, ABC):
 
 
 def take_second_names(cls: type[Server]) -> None:
-    """Make a class that defines methods or parameters under their aliases callable by the primary names."""
+    """Adapt a server class that uses legacy aliases, so that it can be called by the primary names."""
     for base in cls.__mro__:
         for name, (old, params) in base.__dict__.get("_second_names", {}).items():
             method = cls.__dict__.get(name) or cls.__dict__.get(old)

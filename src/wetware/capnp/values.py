@@ -110,7 +110,7 @@ def built(kind: Any, struct: wire.StructReader) -> Any:
 
 
 def has_capabilities(struct: wire.StructReader) -> bool:
-    """Return whether a struct that has its own message contains capabilities."""
+    """Return whether a struct contains capabilities. The struct must be the root of its own message."""
     try:
         canonical(struct)
     except DecodeError:

@@ -105,7 +105,7 @@ class _Writer:
         self._tokens: dict[Hashable, str] = {}
         self._next_pid = 0
 
-    # --- what was before the first record ---
+    # --- processes that existed before the first record ---
     def before(self, records: list[Stimulus | Spawned | Refused]) -> Iterator[str]:
         """Yield the commands that recreate the processes spawned before the first record."""
         spawned = {record[0] for record in records if isinstance(record, tuple)}

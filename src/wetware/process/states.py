@@ -34,13 +34,13 @@ __all__ = [
 ]
 
 Lifecycle = Literal["starting", "alive", "paused", "ending", "exited"]
-"""The states in the table."""
+"""The states that the process table tracks."""
 
 Activity = Literal["runnable", "running", "waiting"]
-"""The states of an alive process, from the scheduler."""
+"""The scheduler's states of a live process."""
 
 Shown = Literal["starting", "runnable", "running", "waiting", "paused", "ending", "exited"]
-"""The states in listings: those of the table, with the scheduler's in place of `alive`."""
+"""The states shown in listings: the lifecycle states, with `alive` replaced by the scheduler's state."""
 
 STARTING: Final = "starting"
 ALIVE: Final = "alive"

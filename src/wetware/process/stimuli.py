@@ -157,7 +157,7 @@ class Pause:
 
 @record(slots=True)
 class Resume:
-    """Resume a process. Attributes and refusals as for `Pause`."""
+    """Resume a process. The attributes and errors are the same as for `Pause`."""
 
     entry: Entry
     by: Entry | None = None
@@ -235,7 +235,7 @@ class ForeignEnded:
 
 @record(slots=True)
 class Wait:
-    """Wait for the result. Answered by one `AnswerWait`, at once if the process has ended.
+    """Wait for a process to exit. The table replies with one `AnswerWait`, at once if it has exited.
 
     Refused:
         InitError: the process is INIT.

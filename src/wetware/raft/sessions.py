@@ -70,7 +70,10 @@ class Verdict(enum.Enum):
 
 
 class Answer(NamedTuple):
-    """The result of an entry, for its proposer if that is waiting on this node."""
+    """The result of an entry.
+
+    It is passed to the entry's proposer if the proposer is waiting on this node.
+    """
 
     verdict: Verdict
     session: int = 0
@@ -89,7 +92,7 @@ class Execute(NamedTuple):
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class _Session:
-    """One client's state: the results for sequence numbers above `done`, which it has acknowledged."""
+    """The state of one client: the acknowledged sequence number `done`, and the results of later commands."""
 
     done: int = 0
     results: dict[int, tuple[bool, bytes]] = field(default_factory=dict)

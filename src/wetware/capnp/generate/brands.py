@@ -82,13 +82,13 @@ def depth(t: Type) -> int:
 
 
 def label(nodes: Mapping[int, Node], brand: Brand) -> str:
-    """The part of a class's name that stands for its brand: `_of_Text`."""
+    """Return the class name suffix that represents a brand, such as `_of_Text`."""
     parts = [word(nodes, one) for _, bindings in brand for one in bindings]
     return "_of_" + "_".join(parts)
 
 
 def word(nodes: Mapping[int, Node], t: Type | None) -> str:
-    """A type as a part of a name."""
+    """Return the word that represents a type in a class name."""
     if t is None or t.kind in FREE:
         return "Any"
     if t.kind == "list":

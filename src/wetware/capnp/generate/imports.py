@@ -86,5 +86,5 @@ class Imports:
 
 
 def is_standard(module: str) -> bool:
-    """Whether a module is one of `wetware.capnp.standard`."""
+    """Return whether a module is part of `wetware.capnp.standard`."""
     return (files("wetware.capnp.standard") / f"{module}.py").is_file()

@@ -42,7 +42,7 @@ class InterfaceWriter:
         self.nested = plan.aliases(node, brand, self.hidden())
 
     def inherited(self) -> set[str]:
-        """The names of the methods of all interfaces that this one extends."""
+        """Return the names of the methods that this interface inherits."""
         out: set[str] = set()
         for base in self.ancestors(self.node):
             found = self.plan.nodes[base]
@@ -51,7 +51,7 @@ class InterfaceWriter:
         return out
 
     def ancestors(self, node: InterfaceNode) -> set[int]:
-        """The ids of all interfaces that one extends."""
+        """Return the ids of all direct and indirect superclasses of an interface."""
         out: set[int] = set()
         for base in node.superclasses:
             found = self.plan.nodes[base.id]
@@ -60,18 +60,18 @@ class InterfaceWriter:
         return out
 
     def nested_in(self, base: int) -> set[str]:
-        """The names of what is nested in an interface that this one extends."""
+        """Return the names of the types that are nested in the superclass `base`."""
         prefix = self.plan.short(base) + "_"
         inner = self.plan.inner(self.plan.nodes[base])
         typed = [one for one in inner if isinstance(one, (StructNode, EnumNode, InterfaceNode))]
         return {self.plan.short(one.id).removeprefix(prefix) for one in typed}
 
     def hidden(self) -> frozenset[str]:
-        """The names of what is nested in the interfaces that this one extends."""
+        """Return the names of the types that are nested in any superclass of this interface."""
         return frozenset().union(*(self.nested_in(base) for base in self.ancestors(self.node)))
 
     def excuse(self) -> str:
-        """Return the comment that silences type checkers about bases with same-named nested types."""
+        """Return a `type: ignore` comment if several superclasses have nested types of the same name."""
         names = [name for base in self.ancestors(self.node) for name in self.nested_in(base)]
         return (
             "  # type: ignore[misc]"
@@ -93,29 +93,29 @@ class InterfaceWriter:
         return ", ".join(name + suffix for name in names) or root
 
     def base(self, one: Superclass) -> str:
-        """The class of an interface that this one extends."""
+        """Return the class name of a superclass."""
         return self.plan.name(one.id, self.plan.close(one.id, one.brand, self.brand))
 
     def hide(self, text: str) -> str:
-        """Spell a builtin type so that a method of the same name does not hide it."""
+        """Qualify the builtin type names in `text` that a method of this interface would shadow."""
         for _, _, name in self.methods:
             if name in BUILTINS:
                 text = re.sub(rf"(?<![\w.]){name}(?!\w)", f"_rt.builtins.{name}", text)
         return text
 
     def params(self, method: Method) -> StructWriter:
-        """The struct of a method's parameters."""
+        """Return the writer for a method's parameter struct."""
         node = self.plan.nodes[method.params_id]
         assert isinstance(node, StructNode)
         return StructWriter(self.plan, node, self.plan.close(node.id, method.params_brand, self.brand))
 
     def results_name(self, method: Method) -> str:
-        """The struct of a method's results."""
+        """Return the class name of a method's result struct."""
         brand = self.plan.close(method.results_id, method.results_brand, self.brand)
         return self.plan.name(method.results_id, brand)
 
     def client(self) -> list[str]:
-        """The client class."""
+        """Return the source lines of the client class."""
         name = "" if self.name == self.node.name else f', name="{self.node.name}"'
         out = [
             f"class {self.name}({self.bases('', '_rt.Client')}, id={self.node.id:#x}{name}):{self.excuse()}"
@@ -137,7 +137,7 @@ class InterfaceWriter:
         return [*out, *indent(body)]
 
     def server(self) -> list[str]:
-        """The abstract server class."""
+        """Return the source lines of the abstract server class."""
         body = ["__slots__ = ()"]
         if second := self.second_names():
             body.append(f"_second_names = {second!r}")
@@ -161,7 +161,7 @@ class InterfaceWriter:
         return out
 
     def gives(self, method: Method) -> str:
-        """The type of the values that a server's method may return."""
+        """Return the annotation for the return value of a server method."""
         if method.results_id == STREAM_RESULT:
             return "None"
         name = self.results_name(method)

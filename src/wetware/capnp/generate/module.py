@@ -34,11 +34,11 @@ from wetware.capnp import generated as _rt
 
 
 def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: bool) -> str:
-    """The source text of the module that belongs to a schema file.
+    """Return the source code of the module for a schema file.
 
     Args:
         nodes: all nodes of the compiler's request.
-        file: the file.
+        file: the schema file.
         package: whether the module will be in a package.
     """
     plan = Plan(nodes, file, package)
@@ -69,12 +69,12 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
 
 @dataclass
 class Unit:
-    """The part of a module for one node.
+    """The generated source code for one schema node.
 
     Attributes:
-        bases: the classes of this module that it derives from.
-        body: the lines of its classes.
-        fields: the lines of the type of its fields as a dictionary.
+        bases: the names of its base classes in this module.
+        body: the source lines of its classes.
+        fields: the source lines of the `TypedDict` that describes its fields.
         spelled: the statement that records the schema's names for an enum's values.
     """
 
@@ -85,7 +85,7 @@ class Unit:
 
 
 def write_node(plan: Plan, node: Node, brand: Brand, units: dict[str, Unit]) -> None:
-    """Write the classes of a node, and of any bound generics that it is the first to use."""
+    """Write the classes of a node, and the classes of any generic instantiations that are still missing."""
     if not isinstance(node, (EnumNode, StructNode, InterfaceNode)) or plan.is_empty(node):
         return
     own = Unit()
@@ -123,7 +123,7 @@ def in_order(units: Mapping[str, Unit]) -> list[Unit]:
 
 
 def enum(plan: Plan, node: EnumNode) -> list[str]:
-    """The class of an enum."""
+    """Return the source lines of an enum class."""
     out = [f"class {plan.name(node.id)}(_rt.CapnpEnum):"]
     out += indent(docstring(node.doc)) if node.doc else []
     for number, (name, one) in enumerate(enumerants(node)):
@@ -134,13 +134,13 @@ def enum(plan: Plan, node: EnumNode) -> list[str]:
 
 
 def enumerants(node: EnumNode) -> list[tuple[str, Enumerant]]:
-    """The values of an enum with their Python names."""
+    """Return the values of an enum with their Python names."""
     names = Names()
     return [(names.take(constant_name(one.name)), one) for one in node.enumerants]
 
 
 def constant(plan: Plan, node: ConstNode) -> str:
-    """The definition of a constant."""
+    """Return the source line that defines a constant."""
     name = plan.constants[node.id]
     t, value = node.type, node.value.value
     if t.kind in ("list", "struct", *ANY):

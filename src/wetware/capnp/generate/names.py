@@ -34,18 +34,18 @@ BREAKS = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
 def snake(name: str) -> str:
-    """`fooBar` becomes `foo_bar`."""
+    """Convert a name to snake case: `fooBar` becomes `foo_bar`."""
     return BREAKS.sub("_", name).lower()
 
 
 def member_name(name: str) -> str:
-    """The Python name of a field or a parameter."""
+    """Return the Python name of a field or a parameter."""
     made = snake(name)
     return made + "_" if keyword.iskeyword(made) or made in FIELDS else made
 
 
 def method_name(name: str) -> str:
-    """The Python name of a method."""
+    """Return the Python name of a method."""
     made = snake(name)
     return made + "_" if keyword.iskeyword(made) or made in METHODS else made
 
@@ -56,24 +56,24 @@ def old_name(name: str) -> str:
 
 
 def type_name(name: str) -> str:
-    """The Python name of a struct, an enum or an interface: `None_`."""
+    """Return the Python name of a struct, enum or interface. A keyword gets a trailing underscore."""
     return name + "_" if keyword.iskeyword(name) else name
 
 
 def constant_name(name: str) -> str:
-    """The Python name of a constant or of an enum's value."""
+    """Return the Python name of a constant or an enum value."""
     return snake(name).upper()
 
 
 def capital(name: str) -> str:
-    """`fooBar` becomes `FooBar`."""
+    """Capitalize the first letter: `fooBar` becomes `FooBar`."""
     return name[:1].upper() + name[1:]
 
 
 def module_name(path: str) -> str:
-    """The name of the module generated from a schema file, without its folder.
+    """Return the name of the module that is generated from a schema file, without its package.
 
-    `rpc-twoparty.capnp` → `rpc_twoparty_capnp`.
+    For example, `rpc-twoparty.capnp` becomes `rpc_twoparty_capnp`.
     """
     stem = path.rsplit("/", 1)[-1].removesuffix(".capnp")
     made = re.sub(r"[^0-9A-Za-z]", "_", stem.replace("c++", "cpp")) + "_capnp"

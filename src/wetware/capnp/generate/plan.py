@@ -56,7 +56,7 @@ ANY = frozenset({"any_pointer", "any_struct", "any_list", "parameter", "method_p
 
 
 def literal(value: object) -> str:
-    """A constant or a default as a Python expression."""
+    """Format a constant or a default value as a Python expression."""
     text = repr(value)
     return f'float("{text}")' if text in ("inf", "-inf", "nan") else text
 
@@ -110,9 +110,9 @@ class Plan:
         self.imports = Imports(self.nodes, self.file, package=self.package)
 
     def order(self) -> list[Node]:
-        """The module's nodes: enums first, nested before outer ones.
+        """Return the module's nodes in output order: enums first, and nested nodes before outer nodes.
 
-        An interface always comes after those that it extends.
+        An interface always comes after its superclasses.
         """
         out: list[Node] = []
         seen: set[int] = set()
@@ -142,7 +142,7 @@ class Plan:
         return sorted(out, key=lambda node: not isinstance(node, EnumNode))
 
     def inner(self, node: Node) -> list[Node]:
-        """The nodes nested in a node, groups and the structs of methods included."""
+        """Return the nodes nested in a node, including groups and the structs of methods."""
         found = [self.nodes[child] for _, child in node.nested if child in self.nodes]
         if isinstance(node, StructNode):
             found += [self.nodes[f.group_id] for f in node.fields if f.group_id]
@@ -164,7 +164,7 @@ class Plan:
                 self.constants[node.id] = self.names.take(name)
 
     def assign_in(self, node: Node, prefix: str) -> None:
-        """Name what is nested in `node`, all the way down."""
+        """Recursively assign names to the nodes that are nested in `node`."""
         for name, child in node.nested:
             if isinstance(self.nodes.get(child), (StructNode, EnumNode, InterfaceNode)):
                 self.take(child, type_name(prefix + name))
@@ -214,11 +214,11 @@ class Plan:
         return 0 if node is None else node.id
 
     def close(self, node_id: int, brand: Brand, around: Brand) -> Brand:
-        """The brand of a node that is named inside another one."""
+        """Return the brand of a node that is referenced inside another node."""
         return closed_brand(self.nodes, node_id, brand, around) if self.nodes[node_id].is_generic else ()
 
     def short(self, node_id: int) -> str:
-        """The name of a node in the module of its own file, unbranded."""
+        """Return a node's name in its own module, without generic bindings."""
         if node_id in self.flat:
             return self.flat[node_id]
         made = self.owner(node_id)
@@ -240,7 +240,7 @@ class Plan:
         return None
 
     def name(self, node_id: int, brand: Brand = ()) -> str:
-        """The class of a node, as this module's code names it; notes the import that this needs.
+        """Return the class name by which this module refers to a node, and record any import it needs.
 
         Raises:
             SchemaError: the node's file is not part of the request.
@@ -264,7 +264,7 @@ class Plan:
         return f"{self.imports.name(other.file.id)}.{other.flat[node_id]}"
 
     def other(self, file_id: int) -> Plan:
-        """The names of another file of the request."""
+        """Return the naming plan of another file in the request."""
         if file_id not in self.others:
             other = Plan(self.nodes, RequestedFile(file_id, self.nodes[file_id].display_name), self.package)
             other.assign()
@@ -272,7 +272,7 @@ class Plan:
         return self.others[file_id]
 
     def alias_lines(self, aliases: list[Alias], owner: str, derived: str) -> list[str]:
-        """The lines of a class body that name nested classes, and the one derived from it."""
+        """Return the class body lines that define aliases for nested classes and for `derived`."""
         typed = [f'{one.name}: _rt.TypeAlias = "{one.target}"' for one in aliases if one.typed]
         if self.names.free(derived):
             typed.append(f'{derived}: _rt.TypeAlias = "{owner}_{derived}"')
@@ -280,7 +280,7 @@ class Plan:
         return [*typed, *(["if not _rt.TYPE_CHECKING:", *hidden] if hidden else [])]
 
     def list_type(self, element: Type) -> str:
-        """The expression for the list type whose elements are `element`."""
+        """Return the expression for the type of a list of `element`."""
         kind = element.kind
         if kind in SCALARS or kind in ("void", "text", "data"):
             return f"_rt.listtypes.{kind.upper()}_LIST"
@@ -294,7 +294,7 @@ class Plan:
         return f"_rt.list_of_{kind}({self.name(element.type_id, element.brand)})"
 
     def field_type(self, t: Type) -> str:
-        """The annotation of a field of this type, which is neither Void nor a group."""
+        """Return the annotation of a field of type `t`, which must not be Void or a group."""
         if t.element is None:
             return f"_rt.{self.type_of(t)}"
         element = t.element
@@ -305,7 +305,7 @@ class Plan:
         return f"_rt.{name}List{bracket}{arguments}"
 
     def type_of(self, t: Type) -> str:
-        """Return the name in `generated` of a non-list type."""
+        """Return the name under which the module `generated` defines a non-list type."""
         match t.kind:
             case "enum":
                 return f"Enum[{self.name(t.type_id)}]"
@@ -323,7 +323,7 @@ class Plan:
         return capital(t.kind).replace("Uint", "UInt")
 
     def read_type(self, t: Type, *, build: bool = False) -> str:
-        """The type of a field that is read; with `build`, of one that is read from a builder."""
+        """Return the Python type of a field's value in a reader, or in a builder if `build` is true."""
         kind = t.kind
         if kind in SCALARS:
             return SCALARS[kind]
@@ -348,11 +348,11 @@ class Plan:
         return "_rt.AnyPointerBuilder" if build else "_rt.AnyPointerReader"
 
     def element_type(self, t: Type, *, build: bool) -> str:
-        """The type of an element of a list that is read; inner lists and pointers are typed as readers."""
+        """Return the Python type of a list element. Inner lists and pointers are typed as readers."""
         return self.read_type(t, build=build and t.kind == "struct")
 
     def accept_type(self, t: Type) -> str:
-        """The type of the values that may be assigned to a field of this type."""
+        """Return the Python type of the values that can be assigned to a field of type `t`."""
         kind = t.kind
         if kind in SCALARS:
             return SCALARS[kind]
@@ -379,7 +379,7 @@ class Plan:
         return "_rt.AnyValue"
 
     def forms(self, t: Type) -> list[str]:
-        """The classes that hold a type: its own, and the unbound one of a generic."""
+        """Return the class name of a type and, if the type is generic, the name of its unbound class."""
         own = self.name(t.type_id, t.brand)
         return [own, self.name(t.type_id)] if t.brand else [own]
 
@@ -391,7 +391,7 @@ class Plan:
         return any(self.pipeline_field(f, brand, seen) for f in node.fields)
 
     def pipeline_field(self, one: Field, brand: Brand = (), seen: frozenset[int] = frozenset()) -> bool:
-        """Like `pipelines`, for one field."""
+        """Return whether a field contains capabilities that support promise pipelining."""
         if one.group_id:
             group = self.nodes[one.group_id]
             return isinstance(group, StructNode) and self.pipelines(group, brand, seen)
@@ -405,9 +405,9 @@ class Plan:
         return isinstance(struct, StructNode) and self.pipelines(struct, t.brand, seen)
 
     def is_empty(self, node: Node | None) -> bool:
-        """Whether a struct was made for a method without parameters, or without results."""
+        """Return whether a node is the empty parameter struct or empty result struct of a method."""
         return isinstance(node, StructNode) and node.scope_id == 0 and "$" in node.name and not node.fields
 
     def is_params(self, node: Node) -> bool:
-        """Whether a struct was made for the parameters of a method."""
+        """Return whether a node is the implicit parameter struct of a method."""
         return node.scope_id == 0 and node.name.endswith("$Params")

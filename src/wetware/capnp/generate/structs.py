@@ -1,4 +1,4 @@
-"""Writes the classes of a struct or group: its reader, its builder, its pending form."""
+"""Writes the reader, builder and promise classes of a struct or group."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ class Member:
 
     @property
     def is_void(self) -> bool:
-        """Whether it is a Void field outside a union."""
+        """Whether the member is a Void field outside a union."""
         return self.field.tag is None and self.type is not None and self.type.kind == "void"
 
     @property
     def is_packed(self) -> bool:
-        """Whether it always has a value: data outside a union."""
+        """Whether the member is a data field outside a union, and therefore always has a value."""
         return self.field.tag is None and self.type is not None and self.type.kind in (*SCALARS, "enum")
 
 
@@ -74,17 +74,20 @@ class StructWriter:
         self.settable = [one for one in self.members if not one.is_void]
 
     def group(self, one: Member) -> str:
-        """The class of a group."""
+        """Return the class name of a group."""
         return self.plan.name(one.field.group_id, self.plan.close(one.field.group_id, (), self.brand))
 
     def accept(self, one: Member) -> str:
-        """The type of the keyword argument for this member."""
+        """Return the type of the keyword argument for this member."""
         made = f"{self.group(one)}_Fields" if one.type is None else self.plan.accept_type(one.type)
         optional = self.plan.is_params(self.node) and not one.is_packed and not made.endswith("None")
         return f"{made} | None" if optional else made
 
     def fields_dict(self) -> list[str]:
-        """The type of the keywords of construction, and of dictionaries in place of the struct."""
+        """Return the source lines of the `TypedDict` that describes the struct's fields.
+
+        It types both the keyword arguments of `new` and dictionaries that are passed instead of the struct.
+        """
         name = f"{self.name}_Fields"
         fields = [
             f'"{key}": "{self.accept(one)}"' for one in self.settable for key in (one.name, one.old) if key
@@ -92,7 +95,7 @@ class StructWriter:
         return joined(f'{name} = _rt.TypedDict("{name}", {{', fields, "}, total=False)", level=1)
 
     def reader(self) -> list[str]:
-        """The reader class."""
+        """Return the source lines of the reader class."""
         size = f"size=({self.node.data_words}, {self.node.pointers})"
         body = docstring(self.node.doc) if self.node.doc else []
         body += ["__slots__ = ()", *self.plan.alias_lines(self.nested, self.name, "Builder")]
@@ -111,7 +114,7 @@ class StructWriter:
         return [f"class {self.name}(_rt.StructReader, {size}, id={self.node.id:#x}):", *indent(body)]
 
     def which(self) -> list[str]:
-        """The field that names the union's member."""
+        """Return the source lines of the `which` field, which names the union's active member."""
         unknown = "unknown"
         while any(one.name == unknown for one in self.members):
             unknown += "_"
@@ -122,7 +125,7 @@ class StructWriter:
         return joined("which: _rt.Which[_rt.Literal[", names, f"]] = _rt.at({self.node.tag_offset})", level=1)
 
     def field(self, one: Member) -> list[str]:
-        """The line of a field, and those of what belongs to it."""
+        """Return the source lines that declare a field, its legacy alias and its `has_` property."""
         arguments = [] if one.type is None else [str(one.field.offset)]
         if one.field.tag is not None:
             arguments.append(str(one.field.tag) if arguments else f"tag={one.field.tag}")
@@ -148,7 +151,7 @@ class StructWriter:
         return [f"{self.names.take(old)} = {name}"] if one.old and self.names.free(old) else []
 
     def annotation(self, one: Member) -> str:
-        """The type of a field."""
+        """Return the type annotation of a field."""
         if one.type is None:
             return f"_rt.Group[{self.group(one)}, {self.group(one)}_Builder]"
         if one.type.kind == "void":
@@ -156,7 +159,7 @@ class StructWriter:
         return self.plan.field_type(one.type)
 
     def builder(self) -> list[str]:
-        """The builder class."""
+        """Return the source lines of the builder class."""
         body = ["__slots__ = ()"]
         for one in self.members:
             if one.type is None:

@@ -13,12 +13,12 @@ WIDTH = 110
 
 
 def indent(lines: Iterable[str], levels: int = 1) -> list[str]:
-    """Shift lines to the right."""
+    """Indent lines by a number of levels."""
     return [("    " * levels + line) if line else "" for line in lines]
 
 
 def docstring(doc: str) -> list[str]:
-    """A doc comment as a docstring."""
+    """Format a schema comment as the lines of a docstring."""
     safe = doc.replace("\\", "\\\\").replace('"""', '\\"\\"\\"')
     lines = [line.rstrip() for line in safe.strip().split("\n")]
     if len(lines) == 1:

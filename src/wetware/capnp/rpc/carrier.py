@@ -1,9 +1,7 @@
-"""Gives a handler a task when it suspends, and settles its call when it ends.
+"""Runs a suspended call handler in a task, and settles the call when the handler ends.
 
-The invariants are in `runner`, which starts the handlers.
-
-The hooks for running code as a task are documented at
-https://docs.python.org/3/library/asyncio-extending.html#task-lifetime-support.
+The invariants are in `runner`, which starts the handlers. The hooks for running code as a task are documented
+at https://docs.python.org/3/library/asyncio-extending.html#task-lifetime-support.
 """
 
 from __future__ import annotations
@@ -115,7 +113,7 @@ class Carrier:
             self.streaming.end(None if cancelled else call.failure)
 
     def adopt(self, handler: Coroutine[Any, Any, Any], first: Any, call: LocalCall) -> None:
-        """Become the task of a handler that has suspended."""
+        """Continue a suspended handler in this carrier's task."""
         self.handler = handler
         self.first = first
         self.call = call

@@ -30,7 +30,7 @@ class FailureLog:
         self._counts: dict[tuple[str, type, object, int], int] = {}
 
     def tell(self, what: str, error: BaseException) -> None:
-        """Count a failure, and log it if it is the first of its kind or a power of ten.
+        """Count a failure, and log the 1st, 10th, 100th (and so on) occurrence of each kind.
 
         Args:
             what: the failed operation, in words that the peer does not control.

@@ -220,7 +220,7 @@ class Membrane:
         return len(self._wrappers)
 
     def cross_all(self, content: Content, *, inward: bool) -> Content:
-        """Return the content with all of its capabilities crossed, as in `cross`."""
+        """Return the content with `cross` applied to each of its capabilities."""
         caps = content.caps
         if not caps:
             return content
@@ -381,7 +381,7 @@ class _Wrapper(Cap):
 
 
 class _Crossed(Answer):
-    """The answer to a call that crossed."""
+    """The answer to a call that was forwarded through the membrane."""
 
     __slots__ = ("_crossing", "_inward", "_membrane", "_within")
 

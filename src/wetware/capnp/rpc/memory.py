@@ -82,21 +82,21 @@ class MemoryLink(Link):
         self.ended(why)
 
     async def close(self) -> None:
-        """End the connection; what was sent before is handled by the other end."""
+        """End the connection. The other end still handles the messages that were already sent."""
         if not self.closed.done():
             self.flush()
             self.ended("this side has closed the connection")
 
 
 class Pipe(Link):
-    """A connection whose bytes the caller moves, such as the host of a guest.
+    """A connection without a transport. Its owner, such as the host of a guest, transfers the bytes.
 
     Args:
         runner: the loop's runner.
         bootstrap: returns the bootstrap capability for the peer.
         options: the connection's options; a pipe has no keep-alive.
-        put: takes all the given bytes for the peer, and returns whether it accepts more. After False it gets
-            only the final bytes, until `relieve` is called.
+        put: takes all the given bytes for the peer, and returns whether it accepts more. After it returns
+            False, it gets only the final bytes, until `relieve` is called.
         changed: called when `open_to_read` or `at_end` changes, or `waiting` changes while `put` is full.
     """
 

@@ -95,7 +95,10 @@ class Runner:
 
     @property
     def is_here(self) -> bool:
-        """Whether its loop runs in this thread. Avoids `get_running_loop`, which makes a system call."""
+        """Whether the runner's event loop is running in this thread.
+
+        This avoids `get_running_loop`, which makes a system call.
+        """
         return self._ident == threading.get_ident() and self.loop.is_running()
 
     def _wake(self) -> None:

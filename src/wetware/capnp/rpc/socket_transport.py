@@ -74,7 +74,7 @@ class SocketTransport:
             self._loop.call_soon(self._start_reading)
 
     def hand_on(self, received: bytes) -> None:
-        """Wait for the next protocol, and deliver `received` to it first."""
+        """Pause reading until a new protocol is set, and then deliver `received` to that protocol first."""
         self.pause_reading()
         self._early = received
 

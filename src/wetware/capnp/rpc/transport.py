@@ -50,10 +50,10 @@ _MAX_JOINED_BYTES: Final = 128 << 10
 """Chunks up to this total size in bytes are joined into one write."""
 
 _COALESCE_BYTES: Final = 4 << 10
-"""The bytes of answers that the kernel coalesces; smaller reads count as tiny."""
+"""The number of bytes that the kernel collects when it coalesces answers. Smaller reads count as tiny."""
 
 _COALESCE_MIN_ANSWERS: Final = 100
-"""The outstanding answers needed for coalescing: enough to reach the size above, however small each is."""
+"""Coalescing starts above this many outstanding answers, which always fill `_COALESCE_BYTES`."""
 
 _COALESCE_SECONDS: Final = 0.001
 """The maximum delay from coalescing, in seconds."""

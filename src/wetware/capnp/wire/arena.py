@@ -110,15 +110,15 @@ class Arena:
         return MessageReader([memoryview(s)[WORD:].toreadonly() for s in self.segments], caps, limits)
 
     def segments_for_sending(self) -> list[Segment]:
-        """Views of the segments; the builder cannot grow while they are in use."""
+        """Return views of the segments. The builder cannot grow while the views are in use."""
         return [memoryview(s)[WORD:] for s in self.segments]
 
     def reader(self) -> MessageReader:
-        """A reader over this message's bytes."""
+        """Return a reader for this message."""
         return self.as_reader()
 
     def cap_index(self, path: tuple[int, ...]) -> int | None:
-        """The table index of the capability at `path`; see `capability_index`."""
+        """Return the table index of the capability at `path`; see `capability_index`."""
         if len(path) == 1:
             # fast path: a field of a root struct that directly follows its pointer
             low: int
@@ -135,5 +135,5 @@ class Arena:
         self.budget -= words
 
     def size(self) -> int:
-        """The message's size in bytes, without the frame header."""
+        """Return the message's size in bytes, without the frame header."""
         return sum(map(len, self.segments)) - WORD * len(self.segments)

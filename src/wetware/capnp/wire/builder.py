@@ -36,12 +36,12 @@ __all__ = [
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class MessageBuilder(Arena):
-    """A message being written; its arguments and attributes are those of `Arena`."""
+    """A message that is being written. See `Arena` for the arguments and attributes."""
 
     __slots__ = ()
 
     def init_root(self, kind: type[B]) -> B:
-        """A new root struct of type `kind`."""
+        """Create and return a new root struct of type `kind`."""
         return new_struct(kind, self, self.segment, WORD)
 
     def root(self, kind: type[B]) -> B:
@@ -53,12 +53,12 @@ class MessageBuilder(Arena):
         self.get_root().set_struct(value)
 
     def get_root(self) -> AnyPointerBuilder:
-        """The root pointer."""
+        """Return the root pointer."""
         return AnyPointerBuilder(self, self.segment, WORD)
 
 
 def new_message(kind: type[B], fields: Mapping[str, object] | None = None) -> B:
-    """A new message whose root is a fresh struct of type `kind`, with these fields."""
+    """Create a message with a root struct of type `kind`, set these fields, and return the struct."""
     image, pointers, end = _IMAGES.get(kind) or root_image(kind)
     m = MessageBuilder(image)
     made = kind(m, m.segment, 16, pointers, end, 64)

@@ -98,7 +98,7 @@ def detached(m: Arena, value: Any) -> Any:
 
 
 def snapshot(value: R) -> R:
-    """A copy of a struct in a message of its own."""
+    """Return a copy of a struct in a new message."""
     message = Arena()
     copy_struct(message, message.segment, 8, value)
     found = struct_at(StructReader, message, message.segment, 8, 64)
@@ -149,7 +149,7 @@ def copy_list(
     found: Found,
     depth: int,
 ) -> None:
-    """Copy a list in its own encoding."""
+    """Copy a list, preserving its encoding."""
     s, o, n, step, dw, pw, code = found
     if code == COMPOSITE:
         size = n * step

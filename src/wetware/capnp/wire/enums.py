@@ -30,10 +30,10 @@ class CapnpEnum(IntEnum):
 
 
 def enum_number(enum: type[CapnpEnum], value: object) -> int:
-    """The number of a member, given as the member or as a number.
+    """Return the number of an enum value, which may be given as a member or as a number.
 
     Raises:
-        EncodeError: it is neither.
+        EncodeError: the value is neither a member nor a valid number.
     """
     if isinstance(value, int) and 0 <= value < 1 << 16:
         return int(value)

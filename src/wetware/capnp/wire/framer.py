@@ -231,7 +231,7 @@ class Framer(Generic[M]):
         return memoryview(large)[self._filled :]
 
     def filled(self, count: int) -> list[M]:
-        """Report that `count` bytes were written to `room`, and release it. Return any completed message."""
+        """Record that `count` bytes were written to the `room` buffer. Return any completed message."""
         self._filled += count
         large = self._large
         if large is None or self._filled < sum(self._sizes) << 3:

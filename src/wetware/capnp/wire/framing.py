@@ -65,7 +65,7 @@ def is_root(struct: StructReader) -> bool:
 
 
 def table(segments: Sequence[Segment], skip: int = 0) -> bytearray:
-    """The segment table; `skip` bytes at the start of each segment are not counted."""
+    """Encode the segment table. The first `skip` bytes of each segment are not counted."""
     count = len(segments)
     out = bytearray((count - 1).to_bytes(4, "little"))
     for segment in segments:
@@ -76,5 +76,5 @@ def table(segments: Sequence[Segment], skip: int = 0) -> bytearray:
 
 
 def segment_bytes(message: MessageReader | Arena) -> list[bytes]:
-    """A copy of each segment's content."""
+    """Return a copy of each segment's content."""
     return [bytes(memoryview(s)[message.base :]) for s in message.segments]

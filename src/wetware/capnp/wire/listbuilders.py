@@ -74,7 +74,7 @@ class VoidListBuilder(VoidList, ListBuilder[None]):
     __slots__ = ()
 
     def _put(self, index: int, value: None) -> None:
-        """There is nothing to write."""
+        """Do nothing, because Void elements have no content."""
 
 
 class BoolListBuilder(BoolList, ListBuilder[bool]):
@@ -177,7 +177,7 @@ class ListListBuilder(ListList[T], ListBuilder[ListReader[T]]):
         self._t.inner.write_at(self._m, self._s, self._slot(index), value)
 
     def init(self, index: int, count: int) -> ListBuilder[T]:
-        """A fresh inner list of `count` elements at `index`."""
+        """Allocate and return an inner list of `count` elements at `index`."""
         inner: ListBuilder[T] = self._t.inner.init_at(self._m, self._s, self._slot(index), count)
         return inner
 

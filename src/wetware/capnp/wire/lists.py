@@ -99,7 +99,7 @@ class ListReader(Base[T]):
         raise ValueError(f"{value!r} is not in the list")
 
     def count(self, value: object) -> int:
-        """How many elements equal `value`."""
+        """Return the number of elements that equal `value`."""
         return sum(element == value for element in self)
 
     def _found(self) -> Found:
@@ -111,7 +111,7 @@ Sequence.register(ListReader)
 
 
 class VoidList(ListReader[None]):
-    """List(Void): a length."""
+    """A List(Void), which stores only its length."""
 
     __slots__ = ()
 
@@ -120,7 +120,7 @@ class VoidList(ListReader[None]):
 
 
 class BoolList(ListReader[bool]):
-    """List(Bool): bits, from the lowest of each byte."""
+    """A List(Bool), which stores one bit per element, starting with the lowest bit of each byte."""
 
     __slots__ = ()
 

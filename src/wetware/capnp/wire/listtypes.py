@@ -79,11 +79,11 @@ class ListType(Generic[T]):
         return found
 
     def read_at(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListReader[T]:
-        """Read the list at the pointer at byte `p` of segment `s`; empty if the pointer is null."""
+        """Read the list that the pointer at byte `p` of `s` points to. A null pointer gives an empty list."""
         return self.list_reader(self, m, self.find(m, s, p, depth), depth - 1)
 
     def read(self, struct: StructReader, offset: int, default: bytes | None = None) -> ListReader[T]:
-        """Read the list at the pointer at byte `offset` of a struct's pointer section."""
+        """Read the list field at byte `offset` of a struct's pointer section."""
         p = struct._p + offset
         if p < struct._e:
             found = self.find(struct._m, struct._s, p, struct._d)
@@ -101,7 +101,7 @@ class ListType(Generic[T]):
         return self.get_at(m, s, p)
 
     def get_at(self, m: Arena, s: bytearray, p: int) -> ListBuilder[T]:
-        """Return a builder for the list at the pointer at byte `p`; empty if the pointer is null."""
+        """Return a builder for the list that the pointer at byte `p` points to (empty if it is null)."""
         return self.list_builder(self, m, self.find(m, s, p, 64), 64)
 
     def init(self, struct: StructBuilder, offset: int, count: int) -> ListBuilder[T]:
@@ -234,7 +234,7 @@ class EnumListType(ListType[E]):
         self.of = enum.of
 
     def number(self, value: Any) -> int:
-        """The value's number."""
+        """Return the number of an enum value."""
         return enum_number(self.enum, value)
 
 

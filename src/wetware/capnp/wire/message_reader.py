@@ -1,6 +1,6 @@
-"""Received messages, and their pointers of any type.
+"""Readers for received messages and for untyped pointers.
 
-The rules of reading are in `reader`, those of messages in `message`.
+The invariants are in the modules `reader` and `message`.
 """
 
 from __future__ import annotations
@@ -85,14 +85,14 @@ class MessageReader:
         return struct_at(kind, self, segment, 0, self.nesting)
 
     def get_root(self) -> AnyPointerReader:
-        """The root pointer, whatever it points to."""
+        """Return the root pointer as an untyped pointer."""
         segment = self.segments[0]
         if len(segment) < WORD:
             return null_pointer()
         return AnyPointerReader(self, segment, 0, self.nesting)
 
     def segments_for_sending(self) -> list[Segment]:
-        """The segments; the root pointer is the first word of the first one."""
+        """Return the segments. The root pointer is the first word of the first segment."""
         return list(self.segments)
 
     def reader(self) -> MessageReader:
@@ -100,11 +100,11 @@ class MessageReader:
         return self
 
     def cap_index(self, path: tuple[int, ...]) -> int | None:
-        """The table index of the capability at `path`; see `capability_index`."""
+        """Return the table index of the capability at `path`; see `capability_index`."""
         return capability_index(self, path)
 
     def charge_large(self, segment: Segment, pointer: int, words: int) -> None:
-        """Charge `words` for a large object at pointer `pointer`. See invariant 3 in `message`."""
+        """Charge `words` to the traversal limit for a large object (invariant 3 in `message`)."""
         seen = self._seen
         if seen is None:
             seen = self._seen = set()

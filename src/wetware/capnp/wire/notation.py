@@ -23,12 +23,12 @@ def quoted(text: str) -> str:
 
 
 def escaped(char: str) -> str:
-    """A character as the escapes of its UTF-8 bytes."""
+    """Return a character as hexadecimal escapes of its UTF-8 bytes."""
     return "".join(f"\\x{byte:02x}" for byte in char.encode())
 
 
 def camel(name: str) -> str:
-    """A Python name as schemas spell it: `foo_bar` and `FOO_BAR` are `fooBar`."""
+    """Convert a Python name to a schema name: `foo_bar` and `FOO_BAR` become `fooBar`."""
     first, *rest = name.rstrip("_").lower().split("_")
     return first + "".join(part[:1].upper() + part[1:] for part in rest)
 
@@ -42,7 +42,7 @@ def enumerant(value: Enum) -> str:
 
 
 def value_text(value: Any) -> str:
-    """A field's or an element's value."""
+    """Format the value of a field or a list element."""
     if isinstance(value, str):
         return quoted(value[:LIMIT])
     if isinstance(value, bool):

@@ -167,7 +167,7 @@ class PackedFramer:
 
     @property
     def at_word(self) -> bool:
-        """Whether the stream may end here, as far as packing is concerned."""
+        """Whether all input has been unpacked, so that the packed stream may end here."""
         return self._unpacker.at_word
 
     def feed(self, data: bytes) -> list[MessageReader]:

@@ -86,7 +86,10 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
 
 
 def blob_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> tuple[Segment, int, int]:
-    """Locate the Text or Data at the pointer at byte `p`: segment, start, and end (-1 if null)."""
+    """Return the segment, start and end of the Text or Data that the pointer at byte `p` points to.
+
+    The end is -1 if the pointer is null.
+    """
     start = p
     at = s
     lo, hi = unpack_pointer(s, p)

@@ -93,7 +93,7 @@ class StructReader:
         return p < self._e and unpack_pointer(self._s, p) != (0, 0)
 
     def _struct(self, kind: type[S], offset: int, default: bytes | None = None) -> S:
-        """Read the struct at the pointer at byte `offset` of the pointer section."""
+        """Read the struct field at byte `offset` of the pointer section."""
         p = self._p + offset
         if p < self._e:
             return struct_at(kind, self._m, self._s, p, self._d, default)
@@ -128,7 +128,7 @@ class StructReader:
         return default
 
     def _data(self, offset: int, default: bytes = b"") -> memoryview:
-        """A view of the bytes, not copied; it keeps the message's segment alive."""
+        """Return a view of a Data field without copying it. The view keeps the message's segment alive."""
         p = self._p + offset
         if p < self._e:
             s, o, e = blob_at(self._m, self._s, p, self._d)
@@ -137,14 +137,14 @@ class StructReader:
         return memoryview(default)
 
     def _cap(self, offset: int) -> Any:
-        """The capability table's entry behind a pointer, or None."""
+        """Return the capability table entry that a pointer field refers to, or None."""
         p = self._p + offset
         if p < self._e:
             return cap_at(self._m, self._s, p)
         return None
 
     def _tag(self, offset: int) -> int:
-        """The 16-bit discriminant at byte `offset` of the data section."""
+        """Return the 16-bit discriminant at byte `offset` of the data section."""
         o = self._o + offset
         s = self._s
         return s[o] | s[o + 1] << 8 if o + 2 <= self._p else 0

@@ -1,4 +1,4 @@
-"""Segments, pointers and limits: what readers and builders share."""
+"""The segment types, pointer formats and limits that readers and builders share."""
 
 from __future__ import annotations
 

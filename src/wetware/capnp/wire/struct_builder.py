@@ -44,7 +44,7 @@ class StructBuilder(StructReader):
         _s: bytearray
 
     def __init_subclass__(cls) -> None:
-        """Let the reader class know its builder: `Person.Builder`."""
+        """Register the builder class on its reader class, as in `Person.Builder`."""
         reader: Any = cls.__bases__[0]
         if reader is not StructBuilder:
             reader.Builder = cls
@@ -132,7 +132,7 @@ def new_struct(kind: type[B], m: Arena, s: bytearray, p: int) -> B:
 
 
 def get_struct(kind: type[B], m: Arena, s: bytearray, p: int, default: bytes | None = None) -> B:
-    """Return the struct at the pointer at byte `p`, allocating or enlarging it if necessary."""
+    """Return the struct that the pointer at byte `p` points to, allocating or enlarging it if needed."""
     if unpack_pointer(s, p) == (0, 0):
         made = new_struct(kind, m, s, p)
         if default is not None:

@@ -67,7 +67,10 @@ class MisfitError(ConfChangeError):
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class Membership:
-    """The members as sets; see `ConfState` for the fields' meaning (`voters` is the incoming half)."""
+    """The members of a group, as sets of ids. The fields are described in `ConfState`.
+
+    In a joint membership, `voters` is the incoming configuration.
+    """
 
     voters: frozenset[int] = frozenset()
     outgoing: frozenset[int] = frozenset()
@@ -77,11 +80,11 @@ class Membership:
 
     @property
     def joint(self) -> bool:
-        """Whether decisions need a majority of two halves."""
+        """Whether this is a joint membership, in which both the old and the new voters must agree."""
         return bool(self.outgoing)
 
     def all_voters(self) -> frozenset[int]:
-        """Return the voters of both halves."""
+        """Return the incoming and outgoing voters."""
         return self.voters | self.outgoing
 
     def ids(self) -> frozenset[int]:
@@ -129,10 +132,10 @@ EMPTY_MEMBERSHIP = Membership()
 
 
 def apply(membership: Membership, change: ConfChange) -> Membership:
-    """Return the membership after a change (which says itself whether it is simple, enters or leaves).
+    """Return the membership after a change, which may be simple or may enter or leave a joint state.
 
     Raises:
-        MisfitError: the change does not fit the membership.
+        MisfitError: the change is invalid for the membership.
     """
     if change.leaves_joint:
         return leave_joint(membership)
@@ -176,10 +179,10 @@ def simple(membership: Membership, changes: Iterable[Change]) -> Membership:
 
 
 def enter_joint(membership: Membership, changes: Iterable[Change], *, auto_leave: bool) -> Membership:
-    """Make the present voters the outgoing half, and the changed ones the incoming one.
+    """Enter a joint membership of the current voters (outgoing) and the changed voters (incoming).
 
     Raises:
-        MisfitError: the membership is joint already or has no voters, or none would be left.
+        MisfitError: the membership is already joint or has no voters, or no voter would be left.
     """
     if membership.joint:
         raise MisfitError(Misfit.JOINT)
@@ -189,7 +192,7 @@ def enter_joint(membership: Membership, changes: Iterable[Change], *, auto_leave
 
 
 def leave_joint(membership: Membership) -> Membership:
-    """Drop the outgoing half; the voters in `learners_next` become learners.
+    """Leave a joint membership: drop the outgoing voters, and turn `learners_next` into learners.
 
     Raises:
         MisfitError: the membership is not joint.

@@ -20,7 +20,7 @@ from wetware.raft.core.messages import APPLY_THREAD
 __all__ = ["NO_LIMIT", "Config", "ReadMode"]
 
 NO_LIMIT = 2**63
-"""For sizes: no limit."""
+"""The value of a size setting that disables the limit."""
 
 
 class ReadMode(enum.Enum):
@@ -130,5 +130,5 @@ class Config:
 
     @property
     def max_applying_size(self) -> int:
-        """Bytes of committed entries that may be handed out unacknowledged."""
+        """The maximum bytes of committed entries that are handed out but not yet acknowledged as applied."""
         return self.max_committed_size_per_ready or self.max_size_per_message

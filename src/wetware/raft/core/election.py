@@ -33,7 +33,10 @@ TRANSFER = b"transfer"
 
 
 def campaign_if_fit(raft: RaftState, *, transfer: bool = False) -> None:
-    """Campaign, unless this node leads, may not lead, or has membership changes to apply first."""
+    """Start an election, unless this node is the leader, is ineligible, or has unapplied changes.
+
+    Only membership changes count as unapplied changes.
+    """
     if raft.role is Role.LEADER or not raft.promotable() or _has_unapplied_conf_change(raft):
         return
     if raft.config.pre_vote and not transfer:
@@ -84,7 +87,7 @@ def _ask(raft: RaftState, request: MessageType, response: MessageType, term: int
 
 
 def answer(raft: RaftState, message: Message) -> None:
-    """Answer a request for a vote or a pre-vote of this term or (a pre-vote) a later one."""
+    """Respond to a vote request for the current term, or a pre-vote request for this or a later term."""
     pre_vote = message.type is MessageType.PRE_VOTE
     response = MessageType.PRE_VOTE_RESP if pre_vote else MessageType.VOTE_RESP
     free = (

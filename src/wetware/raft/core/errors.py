@@ -71,7 +71,7 @@ class UnavailableError(LocalError):
 
 
 class SnapshotOutOfDateError(LocalError):
-    """The snapshot is older than what the storage holds already."""
+    """The snapshot is not newer than the stored snapshot."""
 
 
 class SnapshotUnavailableError(LocalError):

@@ -60,7 +60,7 @@ def become_leader(raft: RaftState) -> None:
 
 
 def tick(raft: RaftState) -> None:
-    """Let one tick pass (`Raft.tick` has counted it)."""
+    """Run the leader's timers for one tick. `Raft.tick` has already advanced the counters."""
     raft.heartbeat_elapsed += 1
     if raft.election_elapsed >= raft.config.election_tick:
         raft.election_elapsed = 0
@@ -121,10 +121,10 @@ def _propose(raft: RaftState, message: Message) -> None:
 
 
 def _admit(raft: RaftState, change: ConfChange, pending_index: int, *, local: bool) -> bool:
-    """Whether a membership change may enter the log.
+    """Return whether a membership change may be appended to the log.
 
     Raises:
-        MisfitError: the change would leave no voter, and comes from this node, where the caller can be told.
+        MisfitError: the change would leave no voter, and was proposed on this node.
     """
     if not raft.config.validate_conf_changes:
         return True
@@ -135,7 +135,7 @@ def _admit(raft: RaftState, change: ConfChange, pending_index: int, *, local: bo
 
 
 def leave_joint_if_due(raft: RaftState) -> None:
-    """Propose leaving a joint membership with `auto_leave`, once it is applied."""
+    """Propose to leave a joint membership that has `auto_leave` set, once that membership is applied."""
     membership = raft.tracker.membership
     if not membership.auto_leave or raft.log.applied < raft.pending_conf_index:
         return

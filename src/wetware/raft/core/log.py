@@ -108,7 +108,7 @@ class Log:
         return term > last_term or (term == last_term and index >= self.last_index)
 
     def entries(self, low: int, max_size: int) -> Sequence[Entry]:
-        """Return the entries from `low` on, at least one if there is one, at most `max_size` bytes.
+        """Return the entries from index `low` on: up to `max_size` bytes, but at least one if any exists.
 
         Raises:
             CompactedError: `low` was compacted away.
@@ -118,7 +118,7 @@ class Log:
         return self.slice(low, self.last_index + 1, max_size)
 
     def slice(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
-        """Return the entries low … high - 1, cut to `max_size` bytes but to no fewer than one.
+        """Return the entries in the range [low, high): up to `max_size` bytes, but at least one entry.
 
         Raises:
             CompactedError: `low` was compacted away.
@@ -134,7 +134,7 @@ class Log:
         return limit_size([*stored, *self.unstable.slice(offset, high)], max_size)
 
     def scan(self, low: int, high: int, page_size: int) -> Iterator[Sequence[Entry]]:
-        """Go through the entries low … high - 1 in pages of at most `page_size` bytes."""
+        """Yield the entries in the range [low, high), in pages of at most `page_size` bytes."""
         while low < high:
             page = self.slice(low, high, page_size)
             if not page:
@@ -168,10 +168,10 @@ class Log:
         return low, self.term(low)
 
     def snapshot(self) -> Snapshot:
-        """Return a snapshot for a follower: the one that waits to be stored, else storage's.
+        """Return a snapshot for a follower: the unstable snapshot if there is one, or else the stored one.
 
         Raises:
-            SnapshotUnavailableError: not at this moment.
+            SnapshotUnavailableError: no snapshot is available yet.
         """
         return self.unstable.snapshot or self._storage.snapshot()
 
@@ -208,7 +208,7 @@ class Log:
         return True
 
     def _first_new(self, entries: Sequence[Entry]) -> int:
-        """Return the position of the first entry that the log lacks or has with another term."""
+        """Return the position of the first entry that is missing from the log or has a different term."""
         last_index = self.last_index
         for position, entry in enumerate(entries):
             if entry.index > last_index or not self.matches(entry.index, entry.term):
@@ -216,10 +216,10 @@ class Log:
         return len(entries)
 
     def commit_to(self, index: int) -> None:
-        """Move the commit mark to `index`, never back.
+        """Advance the commit index to `index`. The commit index never decreases.
 
         Raises:
-            ProtocolError: the log does not reach that far, so it has lost something that it acknowledged.
+            ProtocolError: the log ends before `index`, so it has lost entries that it acknowledged.
         """
         if index <= self.committed:
             return
@@ -231,17 +231,17 @@ class Log:
         self.committed = index
 
     def maybe_commit(self, index: int, term: int) -> bool:
-        """Commit up to `index`, if that entry is of `term`: the leader's own (thesis 3.6.2, figure 3.7)."""
+        """Commit up to `index` if that entry is from `term`, the leader's term (thesis 3.6.2, figure 3.7)."""
         if index <= self.committed or not self.matches(index, term):
             return False
         self.commit_to(index)
         return True
 
     def load(self, state: HardState) -> None:
-        """Take the commit mark from storage.
+        """Restore the commit index from the stored hard state.
 
         Raises:
-            LocalError: the stored commit mark lies outside the log.
+            LocalError: the stored commit index is outside the log.
         """
         if not self.committed <= state.commit <= self.last_index:
             raise LocalError(
@@ -259,20 +259,20 @@ class Log:
     # --- storing ------------------------------------------------------------------------------------------
 
     def has_next_unstable(self) -> bool:
-        """Return whether entries wait to be handed out for storing."""
+        """Return whether any entries still have to be handed to storage."""
         unstable = self.unstable
         return unstable.in_progress < unstable.offset + len(unstable.entries)
 
     def has_unstable(self) -> bool:
-        """Return whether entries are not known to be stored, handed out or not."""
+        """Return whether any entries have not been acknowledged by storage yet."""
         return bool(self.unstable.entries)
 
     def next_unstable(self) -> Sequence[Entry]:
-        """Return the entries that are to be stored."""
+        """Return the entries to write to storage next."""
         return self.unstable.next_entries()
 
     def next_snapshot(self) -> Snapshot | None:
-        """Return the snapshot that is to be stored."""
+        """Return the snapshot to write to storage next, if any."""
         return self.unstable.next_snapshot()
 
     def accept_unstable(self) -> None:
@@ -280,17 +280,20 @@ class Log:
         self.unstable.accept()
 
     def stored_to(self, index: int, term: int) -> None:
-        """Record that storage holds the log up to that entry."""
+        """Record that the log is persisted up to the entry with this index and term."""
         self.unstable.stored_to(index, term)
 
     # --- applying -----------------------------------------------------------------------------------------
 
     def _appliable(self, *, allow_unstable: bool) -> int:
-        """The last index that may be handed out: committed, and stored unless the same `Ready` stores it."""
+        """Return the last index that may be applied.
+
+        The entry must be committed and, unless `allow_unstable` is set, also persisted.
+        """
         return self.committed if allow_unstable else min(self.committed, self.unstable.offset - 1)
 
     def has_next(self, *, allow_unstable: bool) -> bool:
-        """Return whether anything waits to be handed out, for storing or for applying."""
+        """Return whether there is anything to store or to apply."""
         return (
             self.has_next_unstable()
             or self.has_next_committed(allow_unstable=allow_unstable)
@@ -298,13 +301,13 @@ class Log:
         )
 
     def has_next_committed(self, *, allow_unstable: bool) -> bool:
-        """Return whether `next_committed` would give entries."""
+        """Return whether `next_committed` would return any entries."""
         if self.applying >= self.committed or self._paused or self.unstable.snapshot is not None:
             return False
         return self.applying < self._appliable(allow_unstable=allow_unstable)
 
     def next_committed(self, *, allow_unstable: bool) -> Sequence[Entry]:
-        """Return the committed entries that are to be applied next, within the limit on what is under way."""
+        """Return the next committed entries to apply, up to the limit `max_applying_size`."""
         if not self.has_next_committed(allow_unstable=allow_unstable):
             return ()
         high = self._appliable(allow_unstable=allow_unstable) + 1
@@ -325,10 +328,10 @@ class Log:
         )
 
     def applied_to(self, index: int, size: int = 0) -> None:
-        """Record that the state machine holds everything up to `index`, `size` bytes more than before.
+        """Record that the entries up to `index` have been applied. `size` is their size in bytes.
 
         Raises:
-            LocalError: the entry was never committed, or lies before the last applied one.
+            LocalError: the entry is not committed, or precedes the last applied entry.
         """
         if not self.applied <= index <= self.committed:
             raise LocalError(

@@ -66,11 +66,11 @@ APPLY_THREAD = 2**64 - 2
 """The address of the local thread that applies entries (only with `Config.async_storage_writes`)."""
 
 ENTRY_OVERHEAD = 24
-"""Bytes that an entry counts beyond its data, in size limits on entries (those on data count data alone)."""
+"""The bytes that are added to each entry's data size when message, in-flight and apply limits are checked."""
 
 
 def is_local_target(node_id: int) -> bool:
-    """Return whether `node_id` addresses a storage thread of this very node."""
+    """Return whether `node_id` is the address of a local storage thread."""
     return node_id >= APPLY_THREAD
 
 
@@ -105,12 +105,12 @@ class Entry(NamedTuple):
 
 
 def entries_size(entries: Sequence[Entry]) -> int:
-    """The bytes that `entries` count against message, inflight and apply limits."""
+    """Return the size of `entries` in bytes, as counted against message, in-flight and apply limits."""
     return payload_size(entries) + ENTRY_OVERHEAD * len(entries)
 
 
 def payload_size(entries: Sequence[Entry]) -> int:
-    """The bytes of data in `entries`: what counts against the limit on uncommitted data."""
+    """Return the size of the entries' data in bytes, as counted against the limit on uncommitted data."""
     return sum([len(entry[3]) for entry in entries])
 
 
@@ -141,7 +141,7 @@ class ConfState(NamedTuple):
 
 
 class HardState(NamedTuple):
-    """The state that must be on disk before any message that depends on it leaves (thesis figure 3.1)."""
+    """The state that must be persisted before any dependent message is sent (thesis figure 3.1)."""
 
     term: int = 0
     vote: int = NOBODY
@@ -290,7 +290,7 @@ class Message:
 
 
 class ChangeType(enum.IntEnum):
-    """The change of one node in a membership change."""
+    """The kind of change that a membership change makes to one node."""
 
     ADD_VOTER = 0
     REMOVE = 1
@@ -311,7 +311,7 @@ class Transition(enum.IntEnum):
 
 
 class Change(NamedTuple):
-    """One node's part in a membership change. A node id of zero makes it a no-op."""
+    """The change of a single node within a membership change. A node id of zero makes it a no-op."""
 
     type: ChangeType
     node_id: int
@@ -334,17 +334,17 @@ class ConfChange(NamedTuple):
 
     @classmethod
     def add_voter(cls, node_id: int, context: bytes = b"") -> ConfChange:
-        """Make one node a voter (also one that is a learner)."""
+        """Return a change that adds a voter or promotes a learner."""
         return cls((Change(ChangeType.ADD_VOTER, node_id),), context=context)
 
     @classmethod
     def add_learner(cls, node_id: int, context: bytes = b"") -> ConfChange:
-        """Make one node a learner (also one that is a voter)."""
+        """Return a change that adds a learner or demotes a voter."""
         return cls((Change(ChangeType.ADD_LEARNER, node_id),), context=context)
 
     @classmethod
     def remove(cls, node_id: int, context: bytes = b"") -> ConfChange:
-        """Remove one node."""
+        """Return a change that removes a node."""
         return cls((Change(ChangeType.REMOVE, node_id),), context=context)
 
     @classmethod
@@ -354,7 +354,7 @@ class ConfChange(NamedTuple):
 
     @property
     def leaves_joint(self) -> bool:
-        """Whether this change is the step out of a joint membership."""
+        """Whether this change leaves a joint membership."""
         return not self.changes and self.transition is Transition.AUTO
 
     @property
@@ -364,17 +364,18 @@ class ConfChange(NamedTuple):
 
     @property
     def auto_leave(self) -> bool:
-        """Whether the joint membership that this change enters ends by itself."""
+        """Whether the leader automatically leaves the joint membership that this change enters."""
         return self.transition is not Transition.JOINT_EXPLICIT
 
     def encode(self) -> bytes:
-        """Write the change as an entry's data: nothing at all for a bare step out of a joint membership.
+        """Encode the change as the data of a log entry.
 
-        Otherwise: transition (1 byte), number of changes (2), for each its type (1) and node id (8), then
-        the context; numbers are big-endian.
+        A change that only leaves a joint membership is encoded as empty bytes. Any other change is encoded as
+        the transition (1 byte), the number of changes (2), the type (1) and node id (8) of each change, and
+        the context. Numbers are big-endian.
 
         Raises:
-            ConfChangeError: more than 65,535 changes, or a node id that does not fit 64 bits.
+            ConfChangeError: there are more than 65,535 changes, or a node id does not fit in 64 bits.
         """
         if not self.changes and self.transition is Transition.AUTO and not self.context:
             return b""
@@ -394,7 +395,7 @@ class ConfChange(NamedTuple):
 
     @classmethod
     def decode(cls, data: bytes) -> ConfChange:
-        """Read what `encode` wrote.
+        """Decode a change that was written by `encode`.
 
         Raises:
             ProtocolError: the bytes are not a valid membership change.

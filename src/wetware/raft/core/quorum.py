@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["EVERYTHING", "Vote", "joint_index", "joint_vote", "majority_index", "majority_vote"]
 
 EVERYTHING = 2**64 - 1
-"""The index that an empty set of voters has agreed to."""
+"""The quorum index of an empty set of voters, which agrees to every index."""
 
 
 class Vote(enum.Enum):
@@ -46,13 +46,13 @@ def majority_index(voters: Collection[int], index_of: Callable[[int], int]) -> i
 
 
 def joint_index(incoming: Collection[int], outgoing: Collection[int], index_of: Callable[[int], int]) -> int:
-    """Return the highest index that a majority of each half has reached."""
+    """Return the highest index that majorities of both the incoming and outgoing voters have reached."""
     index = majority_index(incoming, index_of)
     return min(index, majority_index(outgoing, index_of)) if outgoing else index
 
 
 def majority_vote(voters: Collection[int], votes: Mapping[int, bool]) -> Vote:
-    """The state of a vote among `voters`; `votes` may lack some of them and name others."""
+    """Return the outcome of a vote so far. `votes` may be incomplete, and non-voters in it are ignored."""
     granted = refused = 0
     for voter in voters:
         answer = votes.get(voter)
@@ -69,7 +69,7 @@ def majority_vote(voters: Collection[int], votes: Mapping[int, bool]) -> Vote:
 
 
 def joint_vote(incoming: Collection[int], outgoing: Collection[int], votes: Mapping[int, bool]) -> Vote:
-    """Return the outcome of a vote that must be won in both halves. It is lost if either half rejects it."""
+    """Return the outcome of a joint vote, which must be won among both incoming and outgoing voters."""
     halves = (majority_vote(incoming, votes), majority_vote(outgoing, votes))
     if halves[0] is halves[1]:
         return halves[0]

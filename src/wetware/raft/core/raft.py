@@ -57,7 +57,7 @@ class Raft(RaftState):
     __slots__ = ()
 
     def tick(self) -> None:
-        """Let one tick pass."""
+        """Advance the logical clock by one tick."""
         self.now += 1
         self.election_elapsed += 1
         if self.role is Role.LEADER:
@@ -69,7 +69,7 @@ class Raft(RaftState):
     # --- messages -----------------------------------------------------------------------------------------
 
     def step(self, message: Message) -> None:
-        """Take in a message; see `RawNode.step`."""
+        """Process a message; see `RawNode.step`."""
         kind = message.type
         if message.term != self.term and message.term:
             if message.term < self.term:

@@ -132,7 +132,7 @@ class RawNode:
 
     @property
     def term(self) -> int:
-        """The present term."""
+        """The current term."""
         return self._raft.term
 
     @property
@@ -142,7 +142,7 @@ class RawNode:
 
     @property
     def role(self) -> Role:
-        """The role of this node in the present term."""
+        """The role of this node in the current term."""
         return self._raft.role
 
     @property
@@ -157,7 +157,7 @@ class RawNode:
 
     @property
     def paused_followers(self) -> frozenset[int]:
-        """The followers that a leader sends no new entries; see `pause_followers`."""
+        """The followers to which the leader currently sends no new entries; see `pause_followers`."""
         return self._raft.paused_followers
 
     @property
@@ -185,7 +185,7 @@ class RawNode:
         return self._raft.tracker.conf_state()
 
     def status(self) -> Status:
-        """A copy of the node's state, which does not change any more."""
+        """Return a copy of the node's current state."""
         raft = self._raft
         progress = {}
         if raft.role is Role.LEADER:
@@ -204,7 +204,7 @@ class RawNode:
     # --- what goes in -------------------------------------------------------------------------------------
 
     def tick(self) -> None:
-        """Let one tick of the clock pass."""
+        """Advance the logical clock by one tick."""
         self._raft.tick()
 
     def step(self, message: Message) -> None:
@@ -234,7 +234,7 @@ class RawNode:
         self._raft.step(message)
 
     def campaign(self) -> None:
-        """Start an election now, as if the timeout had passed. Without effect in a leader or a non-voter."""
+        """Start an election now, without waiting for the timeout. No effect on a leader or a non-voter."""
         self._raft.step(Message(MessageType.HUP))
 
     def propose(self, *payloads: bytes) -> Proposed | None:
@@ -276,7 +276,7 @@ class RawNode:
         return self._propose([Entry(type=kind, data=change.encode())])
 
     def conf_change_misfit(self, change: ConfChange) -> Misfit | None:
-        """The reason why a leader in this node's state would not append `change`; None if it would."""
+        """Return why a leader in this node's state would reject `change`, or None if it would accept it."""
         return self._raft.conf_change_misfit(change, self._raft.pending_conf_index)
 
     def _propose(self, entries: list[Entry]) -> Proposed | None:
@@ -324,25 +324,26 @@ class RawNode:
         self._raft.step(Message(MessageType.FORGET_LEADER))
 
     def announce_commit(self, index: int, node_ids: Collection[int] | None = None) -> None:
-        """Make a leader send the commit index to followers that have not been told of `index`.
+        """Make a leader send the commit index to followers that do not know yet that `index` is committed.
 
-        For `Config.announce_commits` turned off; what followers are sent for other reasons tells them too.
+        Use this when `Config.announce_commits` is off. Appends and heartbeats also carry the commit index.
 
         Args:
             index: a commit index.
-            node_ids: the followers to tell; None for all.
+            node_ids: the followers to notify; None for all.
         """
         replication.announce_commit(self._raft, index, node_ids)
 
     def pause_followers(self, node_ids: Collection[int]) -> None:
-        """Pause the sending of new entries to these followers, and resume it for all others.
+        """Stop sending new entries to these followers, and resume sending to all other followers.
 
-        Paused followers still get heartbeats, and everything they lack after the next one at the latest. For
-        followers that no majority waits for: many entries then cost them one message and one write. Ends with
-        the leadership, and with each change of the membership.
+        A paused follower still gets heartbeats, and gets its missing entries after the next heartbeat at the
+        latest. Use this for followers that the majority does not need: they then receive many entries in one
+        message and one write. The pause ends when the leader or the membership changes.
 
         Args:
-            node_ids: the followers; those that were paused before and are not among them catch up at once.
+            node_ids: the followers to pause. Previously paused followers that are not listed catch up at
+                once.
         """
         if self._raft.role is Role.LEADER:
             replication.pause_followers(self._raft, node_ids)
@@ -362,7 +363,7 @@ class RawNode:
     # --- what comes out -----------------------------------------------------------------------------------
 
     def has_ready(self) -> bool:
-        """Return whether `ready` would hold anything."""
+        """Return whether `ready` would return any work."""
         raft = self._raft
         return bool(
             raft.messages

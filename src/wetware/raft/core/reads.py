@@ -105,7 +105,7 @@ class Reads:
         self._postponed.append((requester, context))
 
     def release(self) -> list[tuple[int, bytes]]:
-        """Take out the postponed requests."""
+        """Remove and return the postponed requests."""
         postponed, self._postponed = self._postponed, []
         return postponed
 
@@ -124,12 +124,12 @@ class Reads:
         return new
 
     def sent(self) -> None:
-        """Record that the heartbeats have left: later reads need another round."""
+        """Record that this round's heartbeats were sent, so that later reads need a new round."""
         self._open = False
 
     @property
     def waiting(self) -> bool:
-        """Whether reads wait for a round: then every heartbeat asks again."""
+        """Whether any reads are waiting for confirmation. If so, every heartbeat requests it again."""
         return bool(self._pending)
 
     def heartbeat_context(self, tick: int) -> bytes:
@@ -137,7 +137,7 @@ class Reads:
         return _CONTEXT.pack(self.round, tick)
 
     def answered(self, node_id: int, context: bytes, now: int) -> None:
-        """Note the context of an answered heartbeat; a context that was never sent is ignored."""
+        """Record the context of a heartbeat response. A context that was never sent is ignored."""
         if len(context) != _CONTEXT.size:
             return
         number, tick = _CONTEXT.unpack(context)
@@ -147,7 +147,7 @@ class Reads:
         self._ticks[node_id] = max(tick, self._ticks.get(node_id, 0))
 
     def confirmed(self, membership: Membership) -> list[PendingRead]:
-        """Take out the reads whose round a quorum has answered, oldest first."""
+        """Remove and return the reads that a quorum has confirmed, oldest first."""
         rounds = self._rounds
 
         def answered(voter: int) -> int:

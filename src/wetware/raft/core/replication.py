@@ -83,14 +83,14 @@ def maybe_commit(raft: RaftState) -> bool:
 
 
 def broadcast_append(raft: RaftState) -> None:
-    """Send each follower what it lacks, or at least the commit index."""
+    """Send each follower its missing entries, or at least the commit index."""
     for node_id in raft.tracker.progress:
         if node_id != raft.id and node_id not in raft.paused_followers:
             send_append(raft, node_id)
 
 
 def pause_followers(raft: RaftState, node_ids: Collection[int]) -> None:
-    """Pause these followers, and resume the others, which are sent what they lack (rule 5)."""
+    """Pause these followers. Resume all other followers, and send them their missing entries (rule 5)."""
     before = raft.paused_followers
     raft.paused_followers = frozenset(node_ids) - {raft.transferee}
     for node_id in before - raft.paused_followers:
@@ -193,7 +193,10 @@ def append_answer(raft: RaftState, message: Message) -> AppendResult:
 
 
 def announce_commit(raft: RaftState, index: int, node_ids: Collection[int] | None) -> None:
-    """Notify followers (None: all) of the commit index, unless they know of `index` already."""
+    """Send the commit index to followers that do not know that `index` is committed.
+
+    If `node_ids` is None, all followers are considered.
+    """
     if raft.role is not Role.LEADER:
         return
     for node_id, progress in raft.tracker.progress.items():
@@ -241,7 +244,7 @@ def snapshot_status(raft: RaftState, message: Message) -> None:
 
 
 def unreachable(raft: RaftState, message: Message) -> None:
-    """Probe a follower, since a message to it was lost, and probably the messages that followed."""
+    """Switch a follower to probing, because a message to it was lost and later ones probably were too."""
     progress = raft.tracker.progress[message.from_]
     if progress.state is FlowState.REPLICATE:
         progress.become_probe()

@@ -1,6 +1,6 @@
-"""The state of one node, and what all roles do with it: terms, timers, sending.
+"""The state of one node, and the operations that all roles share: terms, timers and sending.
 
-`raft` has the rules. The roles (`leader`, `candidate`, `follower`) are functions on this state.
+The invariants are in `raft`. The roles (`leader`, `candidate`, `follower`) are functions on this state.
 """
 
 from __future__ import annotations
@@ -107,7 +107,7 @@ class RaftState:
         return HardState(self.term, self.vote, self.log.committed)
 
     def soft_state(self) -> SoftState:
-        """Return leader and role."""
+        """Return the current leader and this node's role."""
         return SoftState(self.lead, self.role)
 
     def promotable(self) -> bool:
@@ -116,7 +116,7 @@ class RaftState:
         return progress is not None and not progress.learner and self.log.unstable.snapshot is None
 
     def hears_leader(self) -> bool:
-        """Whether a leader may count on this node not to vote (rule 3 of `raft`)."""
+        """Whether this node must refuse to vote because it has recently heard a leader (rule 3 of `raft`)."""
         config = self.config
         if not config.check_quorum:
             return False
@@ -152,7 +152,10 @@ class RaftState:
     # --- messages -----------------------------------------------------------------------------------------
 
     def send(self, message: Message) -> None:
-        """Queue a message in this node's name and term (votes bring a term, forwarded requests have none)."""
+        """Queue a message, and fill in this node's id and term.
+
+        Vote messages already have a term, and forwarded requests carry no term.
+        """
         kind = message.type
         if not message.from_:
             message.from_ = self.id
@@ -165,7 +168,7 @@ class RaftState:
             self.messages.append(message)
 
     def sent(self) -> None:
-        """Record that the queues were handed out."""
+        """Record that the queued messages were handed to the caller."""
         self.messages = []
         self.after_append = []
         self.read_states = []
@@ -174,7 +177,7 @@ class RaftState:
     # --- membership ---------------------------------------------------------------------------------------
 
     def conf_change_misfit(self, change: ConfChange, pending_index: int) -> Misfit | None:
-        """The reason why a leader with this `pending_index` would not append `change`; None if it would."""
+        """Return why a leader with this `pending_index` would reject `change`, or None if it is valid."""
         return check(self.tracker.membership, change, pending=pending_index > self.log.applied)
 
     def restore(self, snapshot: Snapshot) -> None:

@@ -51,29 +51,31 @@ class Storage(Protocol):
         ...
 
     def entries(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
-        """Return the entries low … high - 1, cut to `max_size` bytes (see `limit_size`), at least one.
+        """Return the entries in the range [low, high): up to `max_size` bytes, but at least one entry.
+
+        See `limit_size`.
 
         Raises:
             CompactedError: `low` was compacted away.
-            UnavailableError: `high - 1` lies behind the last entry.
+            UnavailableError: `high - 1` is past the last entry.
         """
         ...
 
     def term(self, index: int) -> int:
-        """Return the term of the entry at `index`, from `first_index() - 1` on.
+        """Return the term of the entry at `index`, which must be at least `first_index() - 1`.
 
         Raises:
             CompactedError: `index` was compacted away.
-            UnavailableError: `index` lies behind the last entry.
+            UnavailableError: `index` is past the last entry.
         """
         ...
 
     def first_index(self) -> int:
-        """Return the index of the first entry that `entries` can serve (also where there is none yet)."""
+        """Return the index of the first available entry, or of the next entry if the log is empty."""
         ...
 
     def last_index(self) -> int:
-        """Return the index of the last entry, or of the snapshot where there is none."""
+        """Return the index of the last entry, or the snapshot's index if there are no entries."""
         ...
 
     def snapshot(self) -> Snapshot:
@@ -90,11 +92,11 @@ class Storage(Protocol):
 
 
 class MemoryStorage:
-    """A log in memory: for tests, for guests, and as the model of what a durable one has to do.
+    """An in-memory log for tests and guests. It is also the reference model for the durable log.
 
     Args:
-        snapshot: the snapshot to start from (`Snapshot.founding` for a new cluster); none for a node that
-            will join one.
+        snapshot: the initial snapshot (`Snapshot.founding` for a new cluster), or None for a node that will
+            join an existing cluster.
     """
 
     __slots__ = ("_base", "_base_term", "_entries", "_snapshot", "conf_state", "hard_state")
@@ -168,10 +170,10 @@ class MemoryStorage:
         self._entries.extend(entries)
 
     def apply_snapshot(self, snapshot: Snapshot) -> None:
-        """Replace the whole log by a snapshot.
+        """Replace the whole log with a snapshot.
 
         Raises:
-            SnapshotOutOfDateError: the one held is as recent.
+            SnapshotOutOfDateError: the stored snapshot is at least as recent.
         """
         if snapshot.index <= self._snapshot.index:
             raise SnapshotOutOfDateError(
@@ -184,16 +186,16 @@ class MemoryStorage:
         self._entries = []
 
     def create_snapshot(self, index: int, conf_state: ConfState | None = None, data: bytes = b"") -> Snapshot:
-        """Record the state machine's state after `index`; the log is kept until `compact`.
+        """Store a snapshot of the state machine at `index`. The entries are retained until `compact`.
 
         Args:
             index: an applied index.
-            conf_state: the membership there; None: as before.
-            data: the state.
+            conf_state: the membership at that index, or None if it has not changed.
+            data: the serialized state.
 
         Raises:
-            SnapshotOutOfDateError: the one held is as recent.
-            UnavailableError: `index` lies behind the last entry.
+            SnapshotOutOfDateError: the stored snapshot is at least as recent.
+            UnavailableError: `index` is past the last entry.
         """
         if index <= self._snapshot.index:
             raise SnapshotOutOfDateError(f"a snapshot at {self._snapshot.index} is held already")
@@ -207,8 +209,8 @@ class MemoryStorage:
         """Drop the entries up to and including `index`.
 
         Raises:
-            CompactedError: they are gone already.
-            UnavailableError: `index` lies behind the last entry.
+            CompactedError: the entries were already dropped.
+            UnavailableError: `index` is past the last entry.
         """
         if index <= self._base:
             raise CompactedError(f"the log is compacted to {self._base} already")

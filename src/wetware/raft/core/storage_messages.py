@@ -1,6 +1,6 @@
-"""The messages between a node and its storage threads: append, apply, and that it was done.
+"""The messages between a node and its storage threads: append and apply requests, and their responses.
 
-With synchronous storage writes, the node gives itself the answers when a `Ready` was dealt with.
+With synchronous storage writes, the node delivers the responses to itself after each `Ready` is handled.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ def apply_message(node_id: int, committed: Sequence[Entry]) -> Message:
 
 
 def apply_response(node_id: int, committed: Sequence[Entry]) -> Message:
-    """The acknowledgement that committed entries were applied."""
+    """Build the acknowledgement that committed entries were applied."""
     if not committed:
         raise InternalError("nothing was applied, so there is nothing to acknowledge")
     return Message(MessageType.STORAGE_APPLY_RESP, to=node_id, from_=APPLY_THREAD, entries=committed)

@@ -56,7 +56,7 @@ class Unstable:
         return None
 
     def slice(self, low: int, high: int) -> list[Entry]:
-        """Return the entries low … high - 1, all of which must be here."""
+        """Return the entries in the range [low, high), which must be within the unstable tail."""
         if not self.offset <= low <= high <= self.offset + len(self.entries):
             raise InternalError(
                 f"entries {low}…{high} were asked of a tail {self.offset}…+{len(self.entries)}"
@@ -77,7 +77,7 @@ class Unstable:
         self.snapshot_in_progress = self.snapshot is not None
 
     def stored_to(self, index: int, term: int) -> bool:
-        """Forget the entries up to `index`, if storage acknowledged that very entry (rule 4)."""
+        """Drop the entries up to `index` if the acknowledged entry still has this term (rule 4)."""
         position = index - self.offset
         if not 0 <= position < len(self.entries) or self.entries[position].term != term:
             return False
@@ -87,13 +87,13 @@ class Unstable:
         return True
 
     def snapshot_stored(self, index: int) -> None:
-        """Forget the snapshot, if it is the one that was stored."""
+        """Drop the unstable snapshot if it has this index, because storage has acknowledged it."""
         if self.snapshot is not None and self.snapshot.index == index:
             self.snapshot = None
             self.snapshot_in_progress = False
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Replace everything by a snapshot."""
+        """Replace the unstable entries and snapshot with this snapshot."""
         self.offset = self.in_progress = snapshot.index + 1
         self.entries = []
         self.snapshot = snapshot

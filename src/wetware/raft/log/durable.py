@@ -320,7 +320,7 @@ class DurableLog:
         return Step(state, records, entries, snapshot, restores=snapshot is not None)
 
     def worth_writing(self, hard_state: HardState) -> bool:
-        """Return whether a hard state needs a write of its own (invariant 2)."""
+        """Return whether a hard state must be written even if there are no entries (invariant 2)."""
         return bool(self._hard_state_records(hard_state, alone=True))
 
     def _hard_state_records(self, state: HardState, *, alone: bool) -> list[Record]:

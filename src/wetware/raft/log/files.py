@@ -90,7 +90,7 @@ class FileSystem(Protocol):
         """Remove a file. Raises `FileNotFoundError` if there is none."""
 
     def sync(self) -> None:
-        """Return once the names in the directory, and its own, are on the disk."""
+        """Flush the directory's entries, and its own entry in its parent, to disk."""
 
     def lock(self) -> Lock:
         """Take the directory's writer lock. Raises `LogLockedError` if another writer has it."""

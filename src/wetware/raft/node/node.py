@@ -73,7 +73,7 @@ class Node(Receiving):
         return result_of(answer)
 
     def ask_put(self, token: Token, key: bytes, value: bytes) -> None:
-        """Like `put`, but set the `Answer` on a token. Pass that to `result_of`."""
+        """Start a put without waiting for it. The token receives an `Answer`, which `result_of` decodes."""
         self._check_running()
         self.member.put(token, tuple.__new__(Item, (key, value)), self._loop.time() + self.options.timeout)
         self._wake()
@@ -165,7 +165,7 @@ class Node(Receiving):
         await self.change(node_id, Goal.GONE, timeout=timeout)
 
     async def change(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> None:
-        """See `add` and `remove`."""
+        """Change a node's role in the group to `goal`. See `add` and `remove` for the errors."""
         self._check_running()
         deadline = self._deadline(timeout)
         while True:

@@ -392,7 +392,7 @@ class Running:
         return None
 
     def _answer_batches(self) -> None:
-        """Hook that answers the peers' pending batches together, to save responses."""
+        """Answer all pending batches from peers together, to save responses. Subclasses override this."""
 
     def _disconnected(self, peer: int) -> None:
         if not (self._paused or self._ended):

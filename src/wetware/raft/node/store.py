@@ -67,7 +67,7 @@ class Store(Protocol):
         ...
 
     def worth_writing(self, hard_state: HardState) -> bool:
-        """Return whether a hard state needs a write of its own."""
+        """Return whether a hard state must be written even if there are no entries."""
         ...
 
     def begin_snapshot(self, index: int, conf_state: ConfState) -> SnapshotWriter:

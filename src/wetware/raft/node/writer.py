@@ -31,9 +31,9 @@ __all__ = ["Writer"]
 
 _THREADS: Final = sys.platform not in {"wasi", "emscripten"}
 SLOW: Final = 1.0
-"""The seconds after which a small write is slow.
+"""A small write counts as slow after this many seconds.
 
-A large one gets a second more per `_MIN_BYTES_PER_SECOND`.
+A large write gets one extra second for every `_MIN_BYTES_PER_SECOND` bytes.
 """
 _MIN_BYTES_PER_SECOND: Final = 10 << 20
 WARNING_INTERVAL_SECONDS: Final = 60.0

@@ -28,7 +28,7 @@ class ViolationError(Exception):
 
 
 class StoredLog(Protocol):
-    """The log on a node's disk, as far as the checks read it."""
+    """The part of a node's durable log that the checks read."""
 
     def first_index(self) -> int:
         """As `Storage.first_index`."""

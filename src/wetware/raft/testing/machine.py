@@ -66,12 +66,12 @@ class KeyValues:
         return b"yes"
 
     def get(self, key: bytes) -> bytes | None:
-        """A key's value."""
+        """Return the value of a key."""
         value = self.values.get(key.decode())
         return None if value is None else value.encode()
 
     def items(self) -> Iterable[tuple[bytes, bytes]]:
-        """All keys and values."""
+        """Return all keys and values."""
         return [(key.encode(), value.encode()) for key, value in self.values.items()]
 
     def snapshot(self) -> bytes | Iterator[bytes] | Later[bytes]:

@@ -103,7 +103,7 @@ class Server:
         return ConfState() if self.member is None else self.member.conf_state
 
     def state(self) -> bytes:
-        """Sessions and values."""
+        """Return the serialized sessions and values."""
         sessions = b"" if self.member is None else self.member.replica.sessions.snapshot()
         return sessions + self._machine.state()
 
@@ -200,7 +200,7 @@ class Server:
             self.start()
 
     def pause(self) -> None:
-        """Stop the process for a while; events that come meanwhile wait."""
+        """Suspend the process for a while. Events that arrive in the meantime are deferred."""
         self.paused = True
 
     def resume(self) -> None:
@@ -294,22 +294,22 @@ class Server:
             self.world.count["refused messages"] += 1
 
     def lost_message(self, life: int, peer: int) -> None:
-        """The transport reports that a message to a peer was lost."""
+        """Handle the transport's report that a message to a peer was lost."""
         if self._runs(life, lambda: self.lost_message(life, peer)):
             self._do(lambda member: member.outbound.lost(peer))
 
     def disconnected(self, life: int, peer: int) -> None:
-        """The transport says that the connection to a peer is lost, and that it cannot be reached."""
+        """Handle the transport's report that a peer is disconnected and cannot be reached."""
         if self._runs(life, lambda: self.disconnected(life, peer)):
             self._do(lambda member: member.disconnected(peer))
 
     def snapshot_sent(self, life: int, peer: int, *, ok: bool) -> None:
-        """The transport reports whether a snapshot has arrived."""
+        """Handle the transport's report on whether a snapshot has arrived."""
         if self._runs(life, lambda: self.snapshot_sent(life, peer, ok=ok)):
             self._do(lambda member: member.snapshot_sent(peer, ok=ok))
 
     def request(self, request: Request) -> None:
-        """A client's request arrives at this node."""
+        """Handle a client's request."""
         if not self._runs(self.life, lambda: self.request(request)):
             return
         life, world = self.life, self.world
@@ -468,7 +468,7 @@ class Server:
         return log.term(index) if index >= log.first_index() - 1 else 0
 
     def membership_changed(self, index: int, before: ConfState, after: ConfState) -> None:
-        """The member has applied a membership change."""
+        """Check a membership change that the member has applied."""
         if self.world.invariants.changes(self.id, index, before, after):
             self.world.changed(index, before, after)
 

@@ -144,7 +144,7 @@ class Simulation:
         return self._order
 
     def below(self, limit: int) -> int:
-        """A random integer in [0, limit)."""
+        """Return a random integer in [0, limit)."""
         return int(self.rng.random() * limit)
 
     def chance(self, share: float) -> bool:
@@ -169,12 +169,12 @@ class Simulation:
         return SimulationFailure(what, self)
 
     def fresh_id(self) -> int:
-        """An id that no node had before."""
+        """Return a node id that has never been used."""
         self._next_id += 1
         return self._next_id
 
     def boot(self, node_id: int) -> None:
-        """Start a node that is to join, unless it runs; it begins with an empty log."""
+        """Start a joining node with an empty log, unless it is already running."""
         if node_id not in self.servers:
             self.servers[node_id] = Server(self, node_id)
             self.servers[node_id].start()
@@ -194,7 +194,7 @@ class Simulation:
         )
 
     def any_member(self) -> int:
-        """A node that a client may try."""
+        """Return a node to which a client can send a request."""
         membership = self.membership
         ids = (*membership.voters, *membership.voters_outgoing, *membership.learners)
         return ids[self.below(len(ids))]
@@ -299,7 +299,7 @@ class Simulation:
         self.servers[node_id].request(request)
 
     def answer(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
-        """A node answers a client."""
+        """Deliver a node's response to a client."""
         if not self.chance(self.network.loss):
             self.at(1 + self.below(20), request.client.hear, request, answer)
 

@@ -250,7 +250,7 @@ class Answers:
         self.add(number, self._connection.bootstrap_answer)
 
     def add(self, number: int, start: Callable[[], Answer]) -> None:
-        """Answer a question without params with `start()`, unless it exceeds a limit."""
+        """Add an entry for a question without params, and answer it with `start()` unless a limit is hit."""
         if number in self.entries:
             raise ProtocolError(f"question {number} is already in use")
         connection = self._connection

@@ -64,7 +64,7 @@ class Cap(hooks.Hook):
 
     @property
     def is_promise(self) -> bool:
-        """Whether it may still resolve to something else."""
+        """Whether this capability is a promise that has not resolved yet."""
         return False
 
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
@@ -76,10 +76,10 @@ class Cap(hooks.Hook):
         return self
 
     def watch(self, watcher: Callable[[Any], object], what: Any) -> None:
-        """Queue `watcher(what)` when this promise resolves one step further; no effect on settled ones."""
+        """Queue `watcher(what)` when this promise resolves. No effect if the capability is not a promise."""
 
     def unwatch(self, what: Any) -> None:
-        """Undo `watch` for `what`."""
+        """Remove the watcher that was registered for `what`."""
 
 
 class Answer(hooks.Answer):

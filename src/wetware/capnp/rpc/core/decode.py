@@ -304,7 +304,7 @@ class Decoder:
         return self._table(m, s, q)
 
     def _table(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
-        """Read the capability table behind the pointer at byte `p`."""
+        """Read the capability table that the pointer at byte `p` points to."""
         lo, hi = _pointer(s, p)
         at = p + 8 + (lo >> 2 << 3)
         if lo & 3 == 1 and hi == 2 << 3 | 7 and 0 <= at <= len(s) - 24:

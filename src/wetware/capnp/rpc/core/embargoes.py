@@ -62,7 +62,7 @@ class Embargoes:
         promise.resolve(target)
 
     def on_request(self, target: Target, number: int) -> None:
-        """Handle the peer's request: reply once all calls to `target` were reflected."""
+        """Handle the peer's `Disembargo` request. Reply once all calls to `target` have been sent back."""
         connection = self._connection
         where, path = target
         told: Descriptor | None

@@ -39,7 +39,7 @@ _MAX_ECHOED_CAPABILITIES: Final = 4096
 """The maximum number of capabilities in an unknown multi-segment message that is echoed."""
 
 SPILL_BYTES: Final = 8 << 10
-"""The queued bytes at which to write before the turn ends, so that the peer can start working."""
+"""Once this many bytes are queued, they are written immediately, so that the peer can start working."""
 
 LARGE: Final = 32 << 10
 """The size in bytes from which content is sent as a separate chunk."""
@@ -143,7 +143,10 @@ class Encoder:
         return content
 
     def _body(self, content: Content) -> tuple[int, Piece]:
-        """Return the root pointer, adjusted for one word between it and the content, and the content."""
+        """Return the content's root pointer and its remaining bytes.
+
+        The pointer is adjusted for one extra word between the pointer and the content.
+        """
         body: Piece
         if content.__class__ is MessageBuilder and content.more is None:
             segment = content.segment
@@ -321,7 +324,7 @@ class Encoder:
         self._queue_urgent(head + error)
 
     def return_other(self, answer: int, kind: int, other: int) -> None:
-        """Send a `Return` that carries nothing."""
+        """Send a `Return` that has neither results nor an exception."""
         self._queue_urgent(
             layout.RETURN_OTHER.pack(6, layout.RETURN_HEAD, answer, _KEEP_PARAMS, kind, other, 0)
         )

@@ -54,7 +54,10 @@ TOKEN_BYTES: Final = 16
 ACCEPT_TIMEOUT_SECONDS: Final = 10.0
 """How long a recipient queues calls before it falls back to the vine."""
 LOST_GIVER_TIMEOUT_SECONDS: Final = 1.0
-"""The same after the giver has disconnected: the host's `Return` is then in flight, or will never be sent."""
+"""How long a recipient keeps queueing calls after the giver has disconnected.
+
+By then the host's `Return` is either in flight or will never be sent.
+"""
 
 
 class Handoff:

@@ -123,7 +123,7 @@ class LocalCall(QueuedAnswer):
         return self._inner is not None
 
     def tail_call(self, target: Hook, interface_id: int, method_id: int, content: Content) -> None:
-        """Make a tail call: its results become those of this call."""
+        """Make a tail call, whose results become the results of this call."""
         target = target.resolved()
         if not isinstance(target, Cap):
             raise LocalError(f"cannot call a capability of the type {type(target).__name__}")

@@ -105,7 +105,10 @@ class Peer:
         return None if self.connection.error is not None else self._framer.room()
 
     def filled(self, count: int, limit: int = 1 << 30) -> bool:
-        """Count bytes written to `room`; return whether messages wait for `work`."""
+        """Record that `count` bytes were written to the `room` buffer.
+
+        Return whether messages are queued for `work`.
+        """
         if self.connection.error is not None:
             return False
         return self._arrived(self._framer.filled(count), limit)
@@ -121,7 +124,7 @@ class Peer:
         return self.work(limit)
 
     def feed(self, data: bytes, limit: int = 1 << 30) -> bool:
-        """Take received bytes; return whether messages wait for `work`."""
+        """Process received bytes. Return whether messages are still queued for `work`."""
         if self.connection.error is not None:
             return False
         try:
@@ -148,7 +151,7 @@ class Peer:
         return bool(waiting)
 
     def _handle(self, messages: list[RpcMessage]) -> None:
-        """Handle messages in order, and after each the callbacks that it queued."""
+        """Handle messages in order. After each message, run the callbacks that it queued."""
         connection = self.connection
         if connection.answers.finished:
             self.tidy()

@@ -142,7 +142,7 @@ class QueuedAnswer(Answer):
         self.unwanted = False
 
     def link(self, inner: Answer) -> None:
-        """Take the outcome of `inner`; pipelined promises resolve to its promises at once."""
+        """Settle with the outcome of `inner`, and redirect pipelined promises to `inner` immediately."""
         if inner.leads_to(self):
             self.settle(None, cycle_error())
             return
@@ -173,7 +173,7 @@ class QueuedAnswer(Answer):
         return pipe
 
     def reconsider(self) -> None:
-        """Cancel now if the call was cancelled and nothing depends on it any more."""
+        """Carry out a deferred cancellation if nothing depends on the call any more."""
         if self.unwanted:
             self.cancel()
 

@@ -93,7 +93,10 @@ class Question(Answer):
         self._pipes = pipes
 
     def when_unheld(self, callback: Callable[[object], None]) -> bool:
-        """Have `callback` called, in any thread, when a held promise is dropped. Return False if none is."""
+        """Register `callback` to run, in any thread, when a pipelined promise is garbage collected.
+
+        Return False if no promise is referenced any more.
+        """
         pipes = self._pipes or {}
         for path, ref in pipes.items():
             cap = ref()

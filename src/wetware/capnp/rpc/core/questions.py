@@ -146,7 +146,7 @@ class Questions:
             self._end(question)
 
     def end_tail(self, question: Question) -> None:
-        """Finish a tail call, whose caller has finished, once none of its promises is held."""
+        """Finish a tail call after its caller has finished, as soon as no pipelined promise is referenced."""
         question.settle_tail()
         if not question.when_unheld(lambda _: self._connection.agenda.post(self.end_tail, question)):
             self.finish(question)

@@ -94,7 +94,7 @@ class RemotePromise(PromiseBase):
         return self._home.questions.ask(self.address(), interface_id, method_id, content, hints)
 
     def mark_used(self) -> None:
-        """Remember that calls were sent through it."""
+        """Record that calls were sent through this promise."""
         self.used = True
 
     def address(self) -> Target:

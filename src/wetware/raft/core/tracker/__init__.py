@@ -1,1 +1,1 @@
-"""The progress of followers, as a leader keeps it, and the votes of a candidate."""
+"""Tracks the replication progress of a leader's followers, and the votes that a candidate has received."""

@@ -45,19 +45,19 @@ class Inflights:
         return len(self._window) >= self._max_messages or 0 < self._max_bytes <= self._bytes
 
     def add(self, index: int, size: int) -> None:
-        """Note an append whose last entry has `index`, with `size` bytes of data."""
+        """Record an in-flight append that ends at `index` and has `size` bytes of data."""
         if self.full:
             raise InternalError(f"an append to {index} was sent into a full window")
         self._window.append((index, size))
         self._bytes += size
 
     def free_to(self, index: int) -> None:
-        """Record that everything up to `index` arrived."""
+        """Free the appends up to `index`, which the follower has acknowledged."""
         window = self._window
         while window and window[0][0] <= index:
             self._bytes -= window.popleft()[1]
 
     def clear(self) -> None:
-        """Forget all appends that are under way."""
+        """Forget all in-flight appends."""
         self._window.clear()
         self._bytes = 0

@@ -43,7 +43,7 @@ __all__ = ["FlowState", "Progress", "ProgressStatus"]
 
 
 class FlowState(enum.Enum):
-    """How appends flow to a follower."""
+    """The replication state of a follower."""
 
     PROBE = "probe"
     REPLICATE = "replicate"
@@ -51,7 +51,7 @@ class FlowState(enum.Enum):
 
 
 class ProgressStatus(NamedTuple):
-    """A copy of a follower's progress; `inflight` counts appends under way."""
+    """A copy of a follower's progress. `inflight` is the number of unacknowledged appends."""
 
     state: FlowState
     match: int
@@ -108,11 +108,11 @@ class Progress:
 
     @property
     def paused(self) -> bool:
-        """Whether nothing may be sent to the follower at present."""
+        """Whether sending to the follower is currently blocked."""
         return self.flow_paused or self.state is FlowState.SNAPSHOT
 
     def status(self) -> ProgressStatus:
-        """A copy of the progress."""
+        """Return a copy of the progress."""
         return ProgressStatus(
             state=self.state,
             match=self.match,
@@ -134,14 +134,17 @@ class Progress:
         self.inflights.clear()
 
     def become_probe(self) -> None:
-        """Probe for the end of the follower's log, after the snapshot that was sent or else after `match`."""
+        """Start probing for the end of the follower's log.
+
+        Probing starts after the snapshot if one was sent, and otherwise after `match`.
+        """
         behind = self.pending_snapshot if self.state is FlowState.SNAPSHOT else 0
         self._enter(FlowState.PROBE)
         self.next = max(self.match, behind) + 1
         self.sent_commit = min(self.sent_commit, self.next - 1)
 
     def become_replicate(self) -> None:
-        """Stream entries to the follower, from behind `match`."""
+        """Start streaming entries to the follower, beginning at `match + 1`."""
         self._enter(FlowState.REPLICATE)
         self.next = self.match + 1
 

@@ -87,7 +87,7 @@ class Tracker:
         return joint_index(membership.voters, membership.outgoing, lambda voter: progress[voter].match)
 
     def record_vote(self, node_id: int, *, granted: bool) -> None:
-        """Note a vote, unless that node voted already."""
+        """Record a vote, unless that node has already voted."""
         self.votes.setdefault(node_id, granted)
 
     def tally(self) -> Vote:
@@ -100,6 +100,6 @@ class Tracker:
         return joint_vote(self.membership.voters, self.membership.outgoing, active) is Vote.WON
 
     def clear_active(self, self_id: int) -> None:
-        """Begin a new interval in which followers have to be heard from; this node always counts."""
+        """Mark all followers as inactive, to start a new quorum check. This node always stays active."""
         for node_id, progress in self.progress.items():
             progress.active = node_id == self_id

@@ -94,7 +94,7 @@ class Applying:
 
     @property
     def has_applies(self) -> bool:
-        """Whether `applying` has anything to do."""
+        """Whether the state machine has pending work for `applying` to run."""
         return bool(self._applies)
 
     def applying(self) -> Generator[Awaitable[Any], Any, None]:

@@ -381,7 +381,7 @@ class Member(Applying):
 
     @property
     def has_outcomes(self) -> bool:
-        """Whether `take_outcomes` would return any."""
+        """Whether `take_outcomes` would return any outcomes."""
         return bool(self._outcomes)
 
     def take_outcomes(self) -> list[tuple[Any, Any]]:

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 __all__ = ["LogWrites", "RestoreSnapshot", "TakeSnapshot", "WriteJob"]
 
 _SNAPSHOT_CACHE_TICKS = 200
-"""Ticks for which a snapshot stays in memory after a follower asked for it."""
+"""The number of ticks for which a snapshot stays cached after a follower has requested it."""
 _MAX_WRITE_BYTES = 4 << 20
 _UNKNOWN_SIZE = float("inf")
 
