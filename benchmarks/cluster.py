@@ -35,7 +35,7 @@ from node_fleet import Fleet, Spawned
 
 from report import Report, median, options, percentile
 from wetware import Node
-from wetware.bench.measuring import by_turns, children, processor_time, ratio
+from wetware.bench.measuring import children, processor_time, ratio, run_interleaved_async
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.remote import RemoteNode
@@ -475,7 +475,7 @@ async def pubsub(report, folder):
     if installed("nats") and nats_server() is not None:
         sayers["NATS, plain"] = say_nats
     for count in (1, 5):
-        found = await by_turns(
+        found = await run_interleaved_async(
             {name: partial(published, say, folder, count) for name, say in sayers.items()}, Sizes.rounds
         )
         ours = [rate for rate, *_ in found[next(iter(found))]]

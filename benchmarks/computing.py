@@ -20,7 +20,7 @@ from peer_tools import BUILT, PROGRAMS, left_out
 from report import Report, median
 from report import options as parse
 from wetware.bench.languages import native_python
-from wetware.bench.measuring import by_turns, processor_time, ratio
+from wetware.bench.measuring import processor_time, ratio, run_interleaved_async
 
 EVERYDAY = PROGRAMS / "everyday.py"
 SOURCE = EVERYDAY.read_text(encoding="utf-8")
@@ -140,7 +140,7 @@ async def measure(report, names, python, rounds):
             for way in ways.values():  # Pyodide's code is optimised while it runs
                 await once(way)
             turns = {what: lambda way=way: once(way) for what, way in ways.items()}
-            times = await by_turns(turns, rounds)
+            times = await run_interleaved_async(turns, rounds)
             if len(results) != 1:
                 raise SystemExit(f"{name}: the results differ: {', '.join(sorted(results))}")
             report.add(f"{name}, native", median(times["native"]) * 1000, "ms")

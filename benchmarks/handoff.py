@@ -22,7 +22,7 @@ sys.path.insert(0, str(PACKAGE))
 
 from report import Report, median, options
 from wetware import Cluster, Node
-from wetware.bench.measuring import by_turns, ratio
+from wetware.bench.measuring import ratio, run_interleaved_async
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.schema.cluster_capnp import Signer
 
@@ -95,7 +95,9 @@ async def measure(folder, rounds):
                 "after three intermediaries": await travelled(caller, host, folder, 3),
                 DIRECT: await fetch(caller, host),
             }
-            return await by_turns({name: partial(latency, echo) for name, echo in cases.items()}, rounds)
+            return await run_interleaved_async(
+                {name: partial(latency, echo) for name, echo in cases.items()}, rounds
+            )
     finally:
         process.stdin.close()
         await process.wait()

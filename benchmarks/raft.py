@@ -28,7 +28,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "benchmarks")]
 
 from etcd import BINARY, Etcd
 from peer_tools import go_client, left_out
-from wetware.bench.measuring import by_turns, ratio
+from wetware.bench.measuring import ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, WetwareError
 from wetware.raft.core import Config, Entry, HardState, MemoryStorage, RawNode, Snapshot
@@ -146,7 +146,9 @@ async def puts(report, quick):
             for side in sides.values():
                 await side(8)
             for count in (1, 32, 256):
-                found = await by_turns({one: partial(side, count) for one, side in sides.items()}, rounds)
+                found = await run_interleaved_async(
+                    {one: partial(side, count) for one, side in sides.items()}, rounds
+                )
                 clients = f"{count} client{'s' if count > 1 else ''}"
                 for one, values in found.items():
                     rates, delays = zip(*values, strict=True)

@@ -28,7 +28,7 @@ from pathlib import Path
 from report import Report, median, options
 from services_baselines import echo, nats, redis, web
 from wetware import RemoteNode, connect
-from wetware.bench.measuring import by_turns, children, processor_time, ratio
+from wetware.bench.measuring import children, processor_time, ratio, run_interleaved_async
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.schema.http_capnp import Requester
@@ -90,7 +90,7 @@ async def compare(report, what, ours, others, least, count, rounds):
         ways = {name: partial(rate, call, count, at_once) for name, call in {"ours": ours, **others}.items()}
         if at_once == 1:
             ways["a message over TLS and back"] = partial(rate, least, count, 1)
-        found = await by_turns(ways, rounds)
+        found = await run_interleaved_async(ways, rounds)
         label = f"{what}, {at_once} at a time"
         rates = {}
         for name, values in found.items():

@@ -29,7 +29,7 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "benchmarks")]
 
 from etcd import BINARY, Etcd
 from peer_tools import go_client, left_out
-from wetware.bench.measuring import by_turns, processor_time, ratio
+from wetware.bench.measuring import processor_time, ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
 from wetware.kv import Store
@@ -146,7 +146,7 @@ async def beside(report, quick):
                 await side("put", 8)
             for what, count, target in WORK:
                 ways = {one: partial(side, what, count) for one, side in sides.items()}
-                found = await by_turns(ways, rounds)
+                found = await run_interleaved_async(ways, rounds)
                 name = f"{what}, {count} client{'s' if count > 1 else ''}"
                 for one, values in found.items():
                     rates, delays, spent = map(median, zip(*values, strict=True))

@@ -1,6 +1,6 @@
 """Deadlines that exclude some of the elapsed time."""
 
-from wetware.base.deadline import STEP, Deadline
+from wetware.base.deadline import POLL_INTERVAL_SECONDS, Deadline
 from wetware.base.stopwatch import Stopwatch
 
 
@@ -20,6 +20,6 @@ def test_excluded_time_does_not_count_toward_the_deadline():
     assert deadline.left() == 10
     watch.stop()
     now[0] += 9.9
-    assert deadline.left() == STEP
+    assert deadline.left() == POLL_INTERVAL_SECONDS
     now[0] += 0.2
     assert deadline.left() == 0

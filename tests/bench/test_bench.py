@@ -13,7 +13,7 @@ import pytest
 
 from wetware.bench import guard
 from wetware.bench.languages import LANGUAGES, PROGRAMS, guests_are_current
-from wetware.bench.measuring import by_turns, on_processors, percentile, processors, ratio, turns
+from wetware.bench.measuring import on_processors, percentile, processors, ratio, run_interleaved_async, turns
 from wetware.bench.native import KERNELS
 from wetware.bench.observed_node import Observer
 from wetware.bench.page import page
@@ -41,7 +41,7 @@ async def test_variants_alternate_and_every_second_round_is_reversed():
     found = turns({"a": way("a"), "b": way("b")}, 3)
     assert "".join(order) == "abbaab"
     assert found == {"a": [1, 4, 5], "b": [2, 3, 6]}
-    assert await by_turns({"a": coroutine}, 2) == {"a": [1, 1]}
+    assert await run_interleaved_async({"a": coroutine}, 2) == {"a": [1, 1]}
 
 
 def test_ratio_is_the_median_of_per_round_ratios():

@@ -33,7 +33,7 @@ from wetware.raft.core.errors import (
     ProtocolError,
     RefusedError,
 )
-from wetware.raft.core.messages import LOCAL, RESPONSES, TERMLESS
+from wetware.raft.core.messages import LOCAL_TYPES, RESPONSE_TYPES, TERMLESS_TYPES
 
 
 def is_empty(ready):
@@ -489,10 +489,16 @@ def test_follower_status_has_no_progress():
 
 
 def test_message_type_sets_are_consistent():
-    assert {kind.name for kind in LOCAL} >= {"HUP", "BEAT", "UNREACHABLE", "SNAP_STATUS", "CHECK_QUORUM"}
-    assert all(kind.name.endswith("RESP") or kind is T.UNREACHABLE for kind in RESPONSES)
-    assert {kind for kind in T if kind.name.endswith("RESP")} <= RESPONSES
-    assert TERMLESS < FORWARDED
+    assert {kind.name for kind in LOCAL_TYPES} >= {
+        "HUP",
+        "BEAT",
+        "UNREACHABLE",
+        "SNAP_STATUS",
+        "CHECK_QUORUM",
+    }
+    assert all(kind.name.endswith("RESP") or kind is T.UNREACHABLE for kind in RESPONSE_TYPES)
+    assert {kind for kind in T if kind.name.endswith("RESP")} <= RESPONSE_TYPES
+    assert TERMLESS_TYPES < FORWARDED
     assert is_local_target(APPEND_THREAD)
     assert is_local_target(APPLY_THREAD)
     assert not is_local_target(1)

@@ -243,11 +243,11 @@ def test_read_without_a_leader_raises():
 def test_read_message_must_have_exactly_one_request():
     node = established()
     for several in ([], [Entry(), Entry()]):
-        with pytest.raises(ProtocolError, match="one request"):
+        with pytest.raises(ProtocolError, match="requests; expected exactly one"):
             node.raw.step(Message(T.READ_INDEX, to=1, from_=2, entries=several))
     follower = Node()
     follower.step(T.HEARTBEAT, 2, term=1)
-    with pytest.raises(ProtocolError, match="one request"):
+    with pytest.raises(ProtocolError, match="requests; expected exactly one"):
         follower.step(T.READ_INDEX_RESP, 2, index=3)
 
 

@@ -245,7 +245,7 @@ def test_snapshot_with_an_invalid_membership_is_refused():
 
 def test_a_snapshot_message_without_snapshot_is_refused():
     node = Node(storage=storage_with((1,), term=1))
-    with pytest.raises(ProtocolError, match="without a snapshot"):
+    with pytest.raises(ProtocolError, match="contains no snapshot"):
         node.step(T.SNAP, 2)
 
 

@@ -96,7 +96,7 @@ async def test_manually_started_member_exits_on_stdin_eof(tmp_path):
     assert process.returncode == 0, "its log says who founded the group"
     process, told, wrong = await run(program, "4", str(tmp_path), "--founders", "2,3")
     assert process.returncode == 1
-    assert wrong == b"member 4: member 4 is not among the founders; give it none, and add it\n"
+    assert wrong == b"member 4: member 4 is not a founder; start it without founders, then add it\n"
 
 
 def test_the_generated_module_is_up_to_date():

@@ -108,7 +108,7 @@ def test_operation_that_returns_before_it_is_called_is_rejected():
 
 
 def test_unknown_operation_is_rejected():
-    with pytest.raises(LocalError, match="knows no operation"):
+    with pytest.raises(LocalError, match="unknown register operation"):
         check_register(history(("a", 0, 1, ("increment",), None)))
 
 

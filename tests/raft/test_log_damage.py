@@ -150,7 +150,7 @@ def test_outdated_copy_of_a_file_is_detected():
     log.save(HardState(1, 1, 1), [Entry(1, 2, data=b"two")])
     log.close()
     fs.put(name, old)
-    with pytest.raises(CorruptLogError, match="ends before what was acknowledged"):
+    with pytest.raises(CorruptLogError, match="ends before the last acknowledged record"):
         opened(fs)
 
 
@@ -172,7 +172,7 @@ def test_damage_followed_by_later_batches_is_detected():
     damaged = fs.copy(random.Random(0))
     damaged.put("acknowledged", None)
     damaged.flip(names[0], (contents.rindex(bytes([2])) - 10) * 8)
-    with pytest.raises(CorruptLogError, match="acknowledged ones follow it"):
+    with pytest.raises(CorruptLogError, match="acknowledged records follow it"):
         opened(damaged)
 
 
@@ -196,7 +196,7 @@ def test_truncation_between_batches_is_detected():
     log.close()
     assert sum(name.endswith(".segment") for name in fs.names()) == 2
     fs.put(first, fs.contents(first)[:end])
-    with pytest.raises(CorruptLogError, match="does not continue the file before it"):
+    with pytest.raises(CorruptLogError, match="end of the previous segment is missing"):
         opened(fs)
 
 
@@ -216,7 +216,7 @@ def test_misplaced_segment_is_detected():
     header = SegmentHeader.decode(contents)
     header = header._replace(sequence=header.sequence + 1)
     fs.put(names[-1], header.encode() + contents[HEADER_SIZE:])
-    with pytest.raises(CorruptLogError, match="another place in this one"):
+    with pytest.raises(CorruptLogError, match="wrong sequence number"):
         opened(fs)
 
 
@@ -262,7 +262,7 @@ def test_one_intact_mark_slot_detects_truncation():
         damaged = fs.copy(random.Random(0))
         damaged.flip("acknowledged", (place * MARK_SIZE + 3) * 8)
         damaged.put(names[0], contents[:first])
-        with pytest.raises(CorruptLogError, match="ends before what was acknowledged"):
+        with pytest.raises(CorruptLogError, match="ends before the last acknowledged record"):
             opened(damaged)
 
 
@@ -330,7 +330,7 @@ def test_entry_damaged_while_open_is_detected_on_read():
         else:
             assert data == b"%03d" % index * 100, "a flipped bit was read as if it had been written"
     assert refusals
-    assert all("not the one written" in refusal for refusal in refusals)
+    assert all("differs from the record that was written" in refusal for refusal in refusals)
 
 
 def test_snapshot_damaged_while_open_is_detected_on_read():

@@ -35,7 +35,7 @@ def test_full_disk_stops_appends_and_keeps_data():
     assert caught.value.__cause__.errno == errno.ENOSPC
     assert held(log) == before, "what was acknowledged can still be read"
     fs.capacity = None
-    with pytest.raises(DiskFullError, match="takes no more appends"):
+    with pytest.raises(DiskFullError, match="accepts no more appends"):
         log.save(entries=[entry(log.last_index() + 1)])
     log.close()
     with opened(fs) as log:
@@ -66,7 +66,7 @@ def test_failing_disk_stops_appends_and_keeps_data(operation):
     assert held(log) == before
     for _ in range(3):
         # The disk has recovered, but the log stays failed, because a second sync would prove nothing.
-        with pytest.raises(DiskError, match="takes no more appends"):
+        with pytest.raises(DiskError, match="accepts no more appends"):
             log.save(entries=[entry(6)])
     assert held(log) == before
     log.close()
@@ -82,7 +82,7 @@ def test_failed_mark_write_stops_the_next_append():
     fs.fail("write", errno.EIO, skip=1)
     log.save(entries=[entry(6)])
     assert log.last_index() == 6
-    with pytest.raises(DiskError, match="takes no more appends"):
+    with pytest.raises(DiskError, match="accepts no more appends"):
         log.save(entries=[entry(7)])
     fs.lose_power()
     with opened(fs) as log:
@@ -122,7 +122,7 @@ def test_a_snapshot_whose_record_failed_keeps_its_file(power):
         fs.fail("sync", errno.EIO, skip=1)
         with pytest.raises(DiskError, match="appending"):
             log.create_snapshot(4, ConfState((1,)), b"four")
-        with pytest.raises(DiskError, match="takes no more appends"):
+        with pytest.raises(DiskError, match="accepts no more appends"):
             log.create_snapshot(5, ConfState((1,)), b"five")
         (fs.lose_power if power else fs.kill)()
         with opened(fs) as log:

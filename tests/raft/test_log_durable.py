@@ -344,7 +344,7 @@ def test_without_flock_the_newest_writer_wins(tmp_path, monkeypatch):
     old = opened(tmp_path)
     old.save(HardState(1, 1, 0), numbered(1, 3))
     new = opened(tmp_path)
-    with pytest.raises(LogLockedError, match="opened this log since"):
+    with pytest.raises(LogLockedError, match="taken over this log"):
         old.save(entries=numbered(4, 4))
     new.save(entries=numbered(4, 5))
     old.close()

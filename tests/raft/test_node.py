@@ -91,7 +91,7 @@ async def test_last_voter_cannot_be_removed():
 
 async def test_unreachable_newcomer_is_removed_again():
     async with group_of(1) as group:
-        with pytest.raises(MembershipTimeoutError, match="taken out"):
+        with pytest.raises(MembershipTimeoutError, match="being removed again"):
             await group.nodes[1].add(9, timeout=0.3)
         await until(lambda: group.nodes[1].status().learners == ())
         assert group.nodes[1].status().voters == (1,)
@@ -510,7 +510,7 @@ async def test_invalid_founders_and_double_start_are_refused():
     with pytest.raises(LocalError, match="founders"):
         await group.start(1, founders=(2, 3))
     node = await group.start(1, founders=(1,))
-    with pytest.raises(LocalError, match="started already"):
+    with pytest.raises(LocalError, match="already started"):
         await node.start()
     await group.stop()
 

@@ -115,7 +115,7 @@ def test_local_message_types_are_refused(kind):
 
 
 def test_messages_for_others_are_refused():
-    with pytest.raises(ProtocolError, match="member 1 came to member 2"):
+    with pytest.raises(ProtocolError, match="member 1 arrived at member 2"):
         decode_batch(encode_batch(MESSAGES), 2)
 
 
@@ -133,7 +133,7 @@ def test_snapshot_round_trips():
     encoded = encode_snapshot_head(message)
     assert decode_snapshot_head(encoded, 1).complete(b"data" * 9) == message
     for data in (b"", b"data" * 8, b"date" * 9, b"data" * 10):
-        with pytest.raises(ProtocolError, match="announced"):
+        with pytest.raises(ProtocolError, match="does not match its header"):
             decode_snapshot_head(encoded, 1).complete(data)
     for end in range(3, len(encoded)):
         with pytest.raises(ProtocolError):
@@ -142,7 +142,7 @@ def test_snapshot_round_trips():
         decode_snapshot_head(encoded + b"x", 1)
     for wrong in (Snapshot(0, 1, state), Snapshot(1, 0, state)):
         message.snapshot = wrong
-        with pytest.raises(ProtocolError, match="no term or no index"):
+        with pytest.raises(ProtocolError, match="missing its term or index"):
             decode_snapshot_head(encode_snapshot_head(message), 1)
 
 

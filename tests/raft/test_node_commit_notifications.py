@@ -3,7 +3,7 @@
 from raft_group import Node, T
 
 from wetware.raft.core import ConfChange, EntryType
-from wetware.raft.node.core.commit_notifications import MAX_DELAY, CommitNotifications
+from wetware.raft.node.core.commit_notifications import MAX_DELAY_SECONDS, CommitNotifications
 
 
 def leading(**settings):
@@ -74,16 +74,16 @@ def test_removed_member_is_notified_of_the_commit():
 def test_commit_is_announced_after_a_delay_or_with_an_append():
     node, notifications = leading()
     notifications.send(1.0)
-    assert (told(node), notifications.due) == ([], 1.0 + MAX_DELAY)
-    notifications.send(1.0 + MAX_DELAY)
+    assert (told(node), notifications.due) == ([], 1.0 + MAX_DELAY_SECONDS)
+    notifications.send(1.0 + MAX_DELAY_SECONDS)
     assert (told(node), notifications.due) == ([(2, 1, 0), (3, 1, 0)], None)
     commit(node)
     notifications.send(2.0)
     commit(node)
-    notifications.send(2.0 + MAX_DELAY)
+    notifications.send(2.0 + MAX_DELAY_SECONDS)
     assert told(node) == [], "the append told it"
-    assert notifications.due == 2.0 + 2 * MAX_DELAY, "and brought news of its own"
-    notifications.send(2.0 + 2 * MAX_DELAY)
+    assert notifications.due == 2.0 + 2 * MAX_DELAY_SECONDS, "and brought news of its own"
+    notifications.send(2.0 + 2 * MAX_DELAY_SECONDS)
     assert told(node) == [(2, 3, 0), (3, 3, 0)]
     notifications.send(9.0)
     assert (told(node), notifications.due) == ([], None)

@@ -5,7 +5,7 @@ import pytest
 from wetware.raft.core import ChangeType, ConfState
 from wetware.raft.core.errors import ConfChangeError
 from wetware.raft.core.tracker.progress import FlowState, ProgressStatus
-from wetware.raft.node.core.membership import DeadMembers, Goal, InForce, MembershipQueue
+from wetware.raft.node.core.membership import DeadMembers, Goal, MembershipQueue, UnacknowledgedChanges
 from wetware.raft.node.errors import MembershipTimeoutError
 
 
@@ -195,7 +195,7 @@ def test_dead_members_stay_without_a_policy():
 
 
 def test_requester_is_notified_after_a_later_entry_is_applied():
-    in_force = InForce()
+    in_force = UnacknowledgedChanges()
     assert not in_force
     assert not in_force.wants_entry
     in_force.add(["a", "b"])

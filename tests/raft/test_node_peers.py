@@ -79,7 +79,7 @@ async def test_peer_cannot_impersonate_another(tmp_path):
         node = await doors.start(1, (1, 2, 3))
         two = await doors.knock(1, 2)
         vote = Message(MessageType.VOTE, to=1, from_=3, term=5, index=9, log_term=4)
-        with pytest.raises(FailedError, match="names 3 as its sender and came from member 2"):
+        with pytest.raises(FailedError, match="names 3 as its sender but came from member 2"):
             await two.send(msg=encode_batch([vote]))
         assert node.status().term < 5
         head = encode_snapshot_head(Message(MessageType.SNAP, 1, 3, 5, snapshot=Snapshot.founding([3])))

@@ -59,7 +59,7 @@ def test_exception_becomes_a_result_without_leaking_details():
         [
             (b"refuse", b"it is refused"),
             (b"fail", b"the state machine failed with OSError"),
-            (b"text", b"the state machine answered with str, not with bytes"),
+            (b"text", b"the state machine returned str instead of bytes"),
         ],
         1,
     ):

@@ -328,7 +328,7 @@ async def test_pending_calls_fail_when_the_member_stops(tmp_path):
         await raft.id()
         await site.nodes[1].stop()
         await waiting
-        with pytest.raises(DisconnectedError, match="does not run"):
+        with pytest.raises(DisconnectedError, match="is not running"):
             await raft.put(item={"key": b"a", "value": b"1"})
 
 

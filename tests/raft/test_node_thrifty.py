@@ -7,7 +7,13 @@ from raft_group import Node, T
 from wetware.raft import testing as simulated
 from wetware.raft.core import ConfChange
 from wetware.raft.node import Options
-from wetware.raft.node.core.thrifty import INTERVAL, MAX_LATE, MIN_LATE, PROBE_ENTRIES, ThriftyReplication
+from wetware.raft.node.core.thrifty import (
+    MAX_TIMEOUT_SECONDS,
+    MIN_TIMEOUT_SECONDS,
+    PROBE_ENTRIES,
+    PROBE_INTERVAL_SECONDS,
+    ThriftyReplication,
+)
 
 
 class Leader:
@@ -68,9 +74,9 @@ def test_late_entry_is_sent_to_all_followers_and_starts_a_new_trial():
     leader.try_out(3)
     leader.node.raw.propose(b"x")
     assert leader.look() == {3: 1}
-    assert leader.thrifty.due == leader.now + MIN_LATE
-    assert leader.look(MIN_LATE / 2) == {}
-    assert leader.look(MIN_LATE / 2) == {2: 1}
+    assert leader.thrifty.due == leader.now + MIN_TIMEOUT_SECONDS
+    assert leader.look(MIN_TIMEOUT_SECONDS / 2) == {}
+    assert leader.look(MIN_TIMEOUT_SECONDS / 2) == {2: 1}
     assert not leader.node.raw.paused_followers
     leader.node.acknowledge(2)
     leader.look()
@@ -83,19 +89,19 @@ def test_late_entry_is_sent_to_all_followers_and_starts_a_new_trial():
 def test_lateness_threshold_follows_typical_latency():
     leader = Leader()
     leader.try_out(3)
-    assert leader.thrifty.late == MIN_LATE
+    assert leader.thrifty.late == MIN_TIMEOUT_SECONDS
     for _ in range(50):
         leader.entry(3, after=0.02)
     assert 0.02 < leader.thrifty.late < 0.021
     for after in (0.01, 0.03) * 20:
         leader.entry(3, after=after)
-    assert leader.thrifty.late == MAX_LATE
+    assert leader.thrifty.late == MAX_TIMEOUT_SECONDS
 
 
 def test_faster_follower_is_found_in_the_next_trial():
     leader = Leader()
     leader.try_out(3)
-    leader.look(INTERVAL)
+    leader.look(PROBE_INTERVAL_SECONDS)
     assert not leader.node.raw.paused_followers
     for _ in range(PROBE_ENTRIES):
         assert set(leader.entry(2)) == {2, 3}
@@ -112,7 +118,7 @@ def test_time_as_a_follower_does_not_affect_the_threshold():
     leader.look()
     leader.node.acknowledge(2, 3)
     leader.look()
-    assert leader.thrifty.late == MIN_LATE
+    assert leader.thrifty.late == MIN_TIMEOUT_SECONDS
 
 
 def test_requesting_follower_is_not_paused():

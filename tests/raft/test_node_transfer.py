@@ -5,7 +5,7 @@ import pytest
 from wetware.raft.core import ConfState, Message, MessageType, Snapshot
 from wetware.raft.core.errors import OverloadedError, ProtocolError
 from wetware.raft.node.core.codec import decode_snapshot_head, encode_snapshot_head
-from wetware.raft.node.core.transfer import Incoming, chunks
+from wetware.raft.node.core.transfer import IncomingTransfers, chunks
 
 DATA = bytes(range(256)) * 4
 
@@ -18,7 +18,7 @@ def head(sender=2, data=DATA):
 
 
 def incoming(**more):
-    return Incoming(**({"max_size": 2000, "max_transfers": 2} | more))
+    return IncomingTransfers(**({"max_size": 2000, "max_transfers": 2} | more))
 
 
 @pytest.mark.parametrize("size", [1, 100, 1023, 1024, 5000])
@@ -28,26 +28,26 @@ def test_chunks_assemble_into_the_snapshot(size):
         assembly.write(piece)
     message = assembly.done()
     assert message.snapshot.data == DATA
-    with pytest.raises(ProtocolError, match="over"):
+    with pytest.raises(ProtocolError, match="transfer is closed"):
         assembly.write(b"x")
-    with pytest.raises(ProtocolError, match="over"):
+    with pytest.raises(ProtocolError, match="transfer is closed"):
         assembly.done()
 
 
 def test_short_long_or_altered_data_is_refused():
     few = incoming().begin(head())
     few.write(DATA[:-1])
-    with pytest.raises(ProtocolError, match="announced"):
+    with pytest.raises(ProtocolError, match="does not match its header"):
         few.done()
     much = incoming().begin(head())
     much.write(DATA)
     with pytest.raises(ProtocolError, match="larger"):
         much.write(b"x")
-    with pytest.raises(ProtocolError, match="over"):
+    with pytest.raises(ProtocolError, match="transfer is closed"):
         much.done()
     other = incoming().begin(head())
     other.write(DATA[::-1])
-    with pytest.raises(ProtocolError, match="announced"):
+    with pytest.raises(ProtocolError, match="does not match its header"):
         other.done()
 
 

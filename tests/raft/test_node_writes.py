@@ -14,7 +14,7 @@ from wetware.raft.core import (
 )
 from wetware.raft.log import DurableLog
 from wetware.raft.node.core.snapshots import LogWrites
-from wetware.raft.node.core.writes import Load, Save, Taken, WriteQueue
+from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, Save, WriteQueue
 from wetware.raft.node.options import Options
 from wetware.raft.node.store import MemoryLog
 from wetware.raft.testing import SimulatedDisk
@@ -81,10 +81,10 @@ def test_snapshot_is_written_separately():
 
 def test_other_work_keeps_its_order():
     waiting = queue(append((1, 5)))
-    waiting.add(Taken(file=None))
+    waiting.add(AdoptSnapshot(file=None))
     waiting.append(append((1, 6)))
-    waiting.add(Load())
-    assert [type(waiting.next()) for _ in range(4)] == [Save, Taken, Save, Load]
+    waiting.add(LoadSnapshot())
+    assert [type(waiting.next()) for _ in range(4)] == [Save, AdoptSnapshot, Save, LoadSnapshot]
 
 
 def writes(**options):
@@ -167,7 +167,7 @@ def test_snapshot_chunks_interleave_with_writes():
         log.written(job)
         order.append(type(job.work).__name__)
     # the last chunk makes the whole snapshot durable
-    assert order == ["Save", "Piece"] * 4 + ["Save", "Taken"]
+    assert order == ["Save", "SnapshotChunk"] * 4 + ["Save", "AdoptSnapshot"]
     assert log.store.snapshot() == Snapshot(10, 1, MEMBERS, b"abc")
 
 

@@ -20,32 +20,32 @@ class Allowance:
         LocalError: a maximum is not an integer of 0 or more.
     """
 
-    __slots__ = ("_left", "_most", "_what")
+    __slots__ = ("_limits", "_noun", "_remaining")
 
     def __init__(self, most: int | Mapping[str, int] | None, what: str) -> None:
-        self._most: dict[str | None, int] = {}
+        self._limits: dict[str | None, int] = {}
         if isinstance(most, Mapping):
-            self._most.update(most)
+            self._limits.update(most)
         elif most is not None:
-            self._most[None] = most
-        for number in self._most.values():
+            self._limits[None] = most
+        for number in self._limits.values():
             if type(number) is not int or number < 0:
                 raise LocalError(
                     f"the maximum number of {what} must be an integer of 0 or more, not {number!r}"
                 )
-        self._left = dict(self._most)
-        self._what = what
+        self._remaining = dict(self._limits)
+        self._noun = what
 
     def names(self, *kinds: str) -> bool:
         """Return whether any of these kinds has its own limit."""
-        return any(kind in self._left for kind in kinds)
+        return any(kind in self._remaining for kind in kinds)
 
     def take(self, *kinds: str) -> None:
         """Count one use, which may be of several kinds. Raises `LimitError` if none is left."""
-        names: list[str | None] = [kind for kind in kinds if kind in self._left]
+        names: list[str | None] = [kind for kind in kinds if kind in self._remaining]
         for name in names or (names := [None]):
-            if self._left.get(name) == 0:
-                most, what = self._most[name], f"{self._what} of {name}" if name else self._what
+            if self._remaining.get(name) == 0:
+                most, what = self._limits[name], f"{self._noun} of {name}" if name else self._noun
                 raise LimitError(
                     f"all {most} {what} that were granted are used up" if most else f"no {what} were granted",
                     limit="granted",
@@ -53,5 +53,5 @@ class Allowance:
                     allowed=most,
                 )
         for name in names:
-            if name in self._left:
-                self._left[name] -= 1
+            if name in self._remaining:
+                self._remaining[name] -= 1

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Deadline"]
 
-STEP: Final = 0.25
+POLL_INTERVAL_SECONDS: Final = 0.25
 """The polling interval in seconds for a nearly expired deadline whose clock is paused."""
 
 
@@ -23,7 +23,7 @@ class Deadline:
         clock: returns the time in seconds.
     """
 
-    __slots__ = ("_before", "_began", "_clock", "_seconds", "_uncounted")
+    __slots__ = ("_began", "_clock", "_initial_uncounted", "_seconds", "_uncounted")
 
     def __init__(
         self, seconds: float, uncounted: Callable[[], float], clock: Callable[[], float] = time.monotonic
@@ -32,13 +32,13 @@ class Deadline:
         self._uncounted = uncounted
         self._clock = clock
         self._began = clock()
-        self._before = uncounted()
+        self._initial_uncounted = uncounted()
 
     def left(self, worked: float = 0.0) -> float:
         """Return the seconds until the deadline should be checked again; 0 if it has expired.
 
         `worked` is CPU time in seconds, which always counts, even during an excluded period.
         """
-        counted = self._clock() - self._began - (self._uncounted() - self._before)
+        counted = self._clock() - self._began - (self._uncounted() - self._initial_uncounted)
         left = self._seconds - max(counted, worked)
-        return max(left, STEP) if left > 0 else 0.0
+        return max(left, POLL_INTERVAL_SECONDS) if left > 0 else 0.0

@@ -26,15 +26,15 @@ def lock(file: IO[bytes] | int) -> bool:
 
     To lock a directory, pass its file descriptor.
     """
-    return _take(file, shared=False)
+    return _try_lock(file, shared=False)
 
 
 def share(file: IO[bytes] | int) -> bool:
     """Like `lock`, but take a shared lock, which prevents only exclusive ones."""
-    return _take(file, shared=True)
+    return _try_lock(file, shared=True)
 
 
-def _take(file: IO[bytes] | int, *, shared: bool) -> bool:
+def _try_lock(file: IO[bytes] | int, *, shared: bool) -> bool:
     if sys.platform == "win32":  # pragma: no cover - not on this system
         return True
     import fcntl

@@ -19,8 +19,8 @@ from wetware.errors import LocalError
 
 __all__ = ["decode", "encode"]
 
-_SIMPLE = (str, int, float, bool, type(None))
-_LARGE: Final = 1 << 12_000
+_SCALAR_TYPES = (str, int, float, bool, type(None))
+_HEX_THRESHOLD: Final = 1 << 12_000
 """Python formats integers of up to 4,300 decimal digits."""
 
 
@@ -36,30 +36,30 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
             reader.
     """
     try:
-        packed = _packed(value)
+        packed = _to_json_value(value)
         try:
             return _encoder.encode(packed).encode()
         except ValueError:
             if not large_numbers:
                 raise
-            return _encoder.encode(_with_digits(packed)).encode()
+            return _encoder.encode(_hex_encode_large_ints(packed)).encode()
     except RecursionError:
         raise LocalError("the data is nested too deeply, or contains itself") from None
     except ValueError as error:
         raise LocalError(f"the data cannot be sent: {error}") from None
 
 
-def _packed(value: object) -> object:
-    if isinstance(value, _SIMPLE):
+def _to_json_value(value: object) -> object:
+    if isinstance(value, _SCALAR_TYPES):
         return value
     if isinstance(value, list | tuple):
-        return [_packed(item) for item in value]
+        return [_to_json_value(item) for item in value]
     if isinstance(value, dict):
         if all(isinstance(key, str) for key in value) and not (
             len(value) == 1 and next(iter(value))[:1] == "$"
         ):
-            return {key: _packed(item) for key, item in value.items()}
-        return {"$map": [[_packed(key), _packed(item)] for key, item in value.items()]}
+            return {key: _to_json_value(item) for key, item in value.items()}
+        return {"$map": [[_to_json_value(key), _to_json_value(item)] for key, item in value.items()]}
     if isinstance(value, bytes | bytearray | memoryview):
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
     raise LocalError(
@@ -68,13 +68,17 @@ def _packed(value: object) -> object:
     )
 
 
-def _with_digits(packed: Any) -> Any:
+def _hex_encode_large_ints(packed: Any) -> Any:
     """Return a copy of packed data in which very large integers are written in hexadecimal."""
     if isinstance(packed, int):
-        return {"$int": hex(packed)} if abs(packed) >= _LARGE else packed
+        return {"$int": hex(packed)} if abs(packed) >= _HEX_THRESHOLD else packed
     if isinstance(packed, list):
-        return [_with_digits(item) for item in packed]
-    return {key: _with_digits(item) for key, item in packed.items()} if isinstance(packed, dict) else packed
+        return [_hex_encode_large_ints(item) for item in packed]
+    return (
+        {key: _hex_encode_large_ints(item) for key, item in packed.items()}
+        if isinstance(packed, dict)
+        else packed
+    )
 
 
 def decode(content: bytes) -> Any:
@@ -89,22 +93,22 @@ def decode(content: bytes) -> Any:
         raise ValueError(f"not plain data: {error}") from None
 
 
-def _unpacked(found: dict[str, Any]) -> Any:
+def _from_json_object(found: dict[str, Any]) -> Any:
     if len(found) == 1:
         if "$bytes" in found:
             return binascii.a2b_base64(found["$bytes"])
         if "$int" in found:
             return int(found["$int"], 16)
         if "$map" in found:
-            return {_key(key): value for key, value in found["$map"]}
+            return {_restore_key(key): value for key, value in found["$map"]}
     return found
 
 
 # shared, because `json.dumps` and `json.loads` would construct them on every call
 _encoder: Final = json.JSONEncoder(separators=(",", ":"))
-_decoder: Final = json.JSONDecoder(object_hook=_unpacked)
+_decoder: Final = json.JSONDecoder(object_hook=_from_json_object)
 
 
-def _key(key: Any) -> Any:
+def _restore_key(key: Any) -> Any:
     """Restore a tuple key, which was decoded as a list."""
-    return tuple(map(_key, key)) if isinstance(key, list) else key
+    return tuple(map(_restore_key, key)) if isinstance(key, list) else key

@@ -44,7 +44,7 @@ __all__ = [
 ]
 
 _SECRET_BYTES = 32
-_ALL_USERS = 4_294_967_295
+_FULL_UID_RANGE = 4_294_967_295
 
 
 class UnsafeDirectoryError(LocalError):
@@ -87,15 +87,15 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
     """
     other = f"name another directory in {variable}"
     try:
-        made = _make(path)
+        made = _create_directory(path)
         real = path.resolve(strict=True)
-        problem = _problem(real, own=True, readable=readable)
+        problem = _describe_problem(real, own=True, readable=readable)
         if problem and made:
             raise UnsafeDirectoryError(
                 f"{problem}, and its file system changes neither owners nor modes; {other}, on another one"
             )
         for above in real.parents:
-            problem = problem or _problem(above, own=False, readable=True)
+            problem = problem or _describe_problem(above, own=False, readable=True)
     except OSError as error:
         raise UnsafeDirectoryError(f"{path} cannot be used: {error.strerror or error}; {other}") from None
     if problem:
@@ -121,15 +121,15 @@ def in_private_volume(path: Path) -> bool:
     return Path(os.path.realpath(path)).is_relative_to(volume)
 
 
-def _make(path: Path) -> bool:
+def _create_directory(path: Path) -> bool:
     """Create a private directory and its parents. Return whether it was missing."""
     try:
         path.mkdir(mode=0o700)
     except FileNotFoundError:
         if path.parent.exists():  # as in /proc, where nothing can be created
             raise
-        _make(path.parent)
-        return _make(path)
+        _create_directory(path.parent)
+        return _create_directory(path)
     except OSError:
         if path.is_dir():  # a read-only file system reports EROFS rather than EEXIST
             return False
@@ -141,14 +141,14 @@ def _make(path: Path) -> bool:
     return True
 
 
-def _problem(path: Path, *, own: bool, readable: bool) -> str:
+def _describe_problem(path: Path, *, own: bool, readable: bool) -> str:
     """Describe why a directory is unsafe and how to fix it. Return an empty string if it is safe."""
     found = path.lstat()
     me = getattr(os, "geteuid", None)
     if me is None:
         return ""
     isolated = in_private_volume(path)  # the top directory of a pod's volume belongs to root
-    if found.st_uid != me() and ((own and not isolated) or found.st_uid not in _system()):
+    if found.st_uid != me() and ((own and not isolated) or found.st_uid not in _system_uids()):
         return f"{path} belongs to another user (uid {found.st_uid}): use a directory of your own"
     if isolated:
         return ""
@@ -162,7 +162,7 @@ def _problem(path: Path, *, own: bool, readable: bool) -> str:
 
 
 @cache
-def _system() -> frozenset[int]:
+def _system_uids() -> frozenset[int]:
     """Return the uids that may own system directories.
 
     In a rootless container these include the overflow uid ("nobody"), because the host's root is not mapped.
@@ -172,7 +172,7 @@ def _system() -> frozenset[int]:
         nobody = int(Path("/proc/sys/kernel/overflowuid").read_text(encoding="ascii"))
     except (OSError, ValueError):
         return frozenset({0})
-    everybody = any(int(count) == _ALL_USERS for _, _, count in known)
+    everybody = any(int(count) == _FULL_UID_RANGE for _, _, count in known)
     return frozenset({0} if everybody else {0, nobody})
 
 
@@ -196,7 +196,9 @@ def secret_in(directory: Path) -> bytes:
         if len(secret) == _SECRET_BYTES:
             return secret
         _make_secret(path, replace=bool(secret))
-    raise UnsafeDirectoryError(f"{path} does not keep a secret; remove it, or name another WW_CACHE")
+    raise UnsafeDirectoryError(
+        f"{path} cannot be used to store a secret; remove it, or name another WW_CACHE"
+    )
 
 
 def _make_secret(path: Path, *, replace: bool) -> None:

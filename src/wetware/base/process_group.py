@@ -35,7 +35,7 @@ def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess
         with contextlib.suppress(OSError):  # read-only file system: the command may not need one
             scratch = tempfile.TemporaryDirectory(prefix="ww-", ignore_cleanup_errors=True)
             environment["TMPDIR"] = cleanup.enter_context(scratch)
-        signals = _HeldSignals()  # a signal before the child is known here would orphan it
+        signals = _DeferredSignals()  # a signal before the child is known here would orphan it
         try:
             child = subprocess.Popen(command, start_new_session=True, env=environment, **options)  # noqa: S603 - the caller's
         except BaseException:
@@ -54,22 +54,24 @@ def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess
             raise
 
 
-class _HeldSignals:
+class _DeferredSignals:
     """Defers the terminating signals that Python handles, until `release` is called."""
 
     def __init__(self) -> None:
-        self._came: list[int] = []
-        self._before: dict[int, Any] = {}
+        self._received: list[int] = []
+        self._previous_handlers: dict[int, Any] = {}
         with contextlib.suppress(ValueError):  # only the main thread has signals
             for name in ("SIGINT", "SIGTERM", "SIGHUP"):
                 number = getattr(signal, name, None)
                 if number is not None and callable(signal.getsignal(number)):
-                    self._before[number] = signal.signal(number, lambda came, _frame: self._came.append(came))
+                    self._previous_handlers[number] = signal.signal(
+                        number, lambda came, _frame: self._received.append(came)
+                    )
 
     def release(self) -> None:
         """Restore the previous handlers, and deliver any deferred signals."""
-        for number, handler in self._before.items():
+        for number, handler in self._previous_handlers.items():
             signal.signal(number, handler)
-        self._before.clear()
-        while self._came:
-            signal.raise_signal(self._came.pop())
+        self._previous_handlers.clear()
+        while self._received:
+            signal.raise_signal(self._received.pop())

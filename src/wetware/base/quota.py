@@ -25,16 +25,16 @@ class Quota:
         within: the quota of the node, if this one is an account's.
     """
 
-    __slots__ = ("_limits", "_within", "used")
+    __slots__ = ("_limits", "_parent", "used")
 
     def __init__(self, limits: Mapping[str, int], within: Quota | None = None) -> None:
         self._limits = limits
-        self._within = within
+        self._parent = within
         self.used = dict.fromkeys(limits, 0)
 
     def fits(self, kind: str, amount: int = 1) -> bool:
         """Return whether the usage may grow by `amount`."""
-        within = self._within
+        within = self._parent
         return self.used[kind] + amount <= self._limits[kind] and (
             within is None or within.fits(kind, amount)
         )
@@ -46,22 +46,22 @@ class Quota:
             LimitError: the limit would be exceeded. The usage is unchanged.
         """
         if self.used[kind] + amount > self._limits[kind]:
-            whose = "" if self._within is None else " per account"
+            whose = "" if self._parent is None else " per account"
             raise LimitError(
                 f"this node's quota of {self._limits[kind]} {kind}{whose} is used up: release some",
                 limit=kind,
                 used=self.used[kind],
                 allowed=self._limits[kind],
             )
-        if self._within is not None:
-            self._within.take(kind, amount)
+        if self._parent is not None:
+            self._parent.take(kind, amount)
         self.used[kind] += amount
 
     def add(self, kind: str, amount: int) -> None:
         """Change the usage by `amount` without checking the limit."""
         self.used[kind] += amount
-        if self._within is not None:
-            self._within.add(kind, amount)
+        if self._parent is not None:
+            self._parent.add(kind, amount)
 
 
 class AccountQuotas(Generic[K]):

@@ -75,11 +75,11 @@ class _Parameters:
         self.frozen = frozen
 
 
-_FROZEN: Final = _Parameters(frozen=True)
-_OPEN: Final = _Parameters(frozen=False)
+_FROZEN_PARAMS: Final = _Parameters(frozen=True)
+_MUTABLE_PARAMS: Final = _Parameters(frozen=False)
 
 
-def _refuse_setting(self: object, name: str, *_value: object) -> None:
+def _raise_frozen_error(self: object, name: str, *_value: object) -> None:
     from dataclasses import FrozenInstanceError
 
     raise FrozenInstanceError(f"cannot assign to field {name!r} of {type(self).__name__}")
@@ -95,12 +95,12 @@ def _hash(self: Any) -> int:
     return hash(self.__record_values__(self))
 
 
-def _show(self: Any) -> str:
+def _repr(self: Any) -> str:
     shown = ", ".join(f"{name}={getattr(self, name)!r}" for name in self.__record_fields__)
     return f"{type(self).__qualname__}({shown})"
 
 
-def _state(self: Any) -> list[Any]:
+def _get_state(self: Any) -> list[Any]:
     return [getattr(self, name) for name in self.__record_fields__]
 
 
@@ -109,7 +109,7 @@ def _set_state(self: Any, state: list[Any]) -> None:
         object.__setattr__(self, name, value)
 
 
-def _values(names: list[str]) -> Callable[[Any], tuple[Any, ...]]:
+def _values_getter(names: list[str]) -> Callable[[Any], tuple[Any, ...]]:
     """Return a function that gets the values of all fields as a tuple."""
     if len(names) > 1:
         return attrgetter(*names)
@@ -168,11 +168,11 @@ if not TYPE_CHECKING:
         if not slots:
             raise TypeError("a record must use slots")
         if cls is None:
-            return lambda cls: _made(cls, frozen=frozen, kw_only=kw_only)
-        return _made(cls, frozen=frozen, kw_only=kw_only)
+            return lambda cls: _build_record_class(cls, frozen=frozen, kw_only=kw_only)
+        return _build_record_class(cls, frozen=frozen, kw_only=kw_only)
 
 
-def _made(cls: type, *, frozen: bool, kw_only: bool) -> type:
+def _build_record_class(cls: type, *, frozen: bool, kw_only: bool) -> type:
     content = dict(cls.__dict__)
     fields: dict[str, tuple[Any, str, bool]] = {}
     for base in reversed(cls.__mro__[1:]):
@@ -196,17 +196,17 @@ def _made(cls: type, *, frozen: bool, kw_only: bool) -> type:
     content["__qualname__"] = cls.__qualname__
     content["__slots__"] = tuple(name for name in fields if name not in inherited)
     content["__record_fields__"] = fields
-    content["__record_values__"] = staticmethod(_values(list(fields)))
+    content["__record_values__"] = staticmethod(_values_getter(list(fields)))
     content["__match_args__"] = tuple(name for name, (_, _, keyword) in fields.items() if not keyword)
-    content.setdefault("__repr__", _show)
+    content.setdefault("__repr__", _repr)
     if "__eq__" not in content:
         content["__eq__"] = _equals
         content.setdefault("__hash__", _hash if frozen else None)
     if frozen:
-        content["__setattr__"] = content["__delattr__"] = _refuse_setting
-    content["__getstate__"], content["__setstate__"] = _state, _set_state
+        content["__setattr__"] = content["__delattr__"] = _raise_frozen_error
+    content["__getstate__"], content["__setstate__"] = _get_state, _set_state
     made: type = type(cls)(cls.__name__, cls.__bases__, content)
     made.__dataclass_fields__ = _Fields(made)  # type: ignore[attr-defined]  # marks a dataclass
     # read by subclasses
-    made.__dataclass_params__ = _FROZEN if frozen else _OPEN  # type: ignore[attr-defined]
+    made.__dataclass_params__ = _FROZEN_PARAMS if frozen else _MUTABLE_PARAMS  # type: ignore[attr-defined]
     return made

@@ -46,7 +46,7 @@ def read_private(path: Path, largest: int = 65_536) -> bytes:
     """
     content = read_beginning(path, largest + 1)
     if len(content) > largest:
-        raise LocalError(f"{path} is too large to be what it should be")
+        raise LocalError(f"{path} is too large: it exceeds {largest} bytes")
     return content
 
 
@@ -70,14 +70,14 @@ def write_private(path: Path, content: bytes, *, replace: bool, called: str = ""
             if replace:
                 draft.replace(path)
                 return True
-            return _place(draft, path)
+            return _link_if_absent(draft, path)
         finally:
             draft.unlink(missing_ok=True)
     except OSError as error:
         raise LocalError(f"cannot write {called or path}: {error.strerror}") from error
 
 
-def _place(draft: Path, path: Path) -> bool:
+def _link_if_absent(draft: Path, path: Path) -> bool:
     """Give a draft its final name unless that name exists. Return whether it did."""
     try:
         # Unlike a rename, a link never replaces a file that another process created in the meantime.
@@ -96,12 +96,12 @@ def load_or_create_secret(path: Path) -> bytes:
     """Return the file's 32 random bytes, creating it if needed. Concurrent callers get the same bytes."""
     with contextlib.suppress(FileNotFoundError):
         path.stat()
-        return _secret(path)
+        return _read_secret(path)
     write_private(path, secrets.token_bytes(_SECRET_BYTES), replace=False)
-    return _secret(path)
+    return _read_secret(path)
 
 
-def _secret(path: Path) -> bytes:
+def _read_secret(path: Path) -> bytes:
     content = read_private(path)
     if len(content) != _SECRET_BYTES:
         raise LocalError(f"{path} is damaged: remove it, and restart the nodes on this machine")
@@ -116,10 +116,10 @@ def _check_private(path: Path, found: os.stat_result) -> None:
     """
     if not stat.S_ISREG(found.st_mode):
         raise LocalError(f"{path} is not a regular file")
-    _only_ours(path, found)
+    _check_owner_and_mode(path, found)
 
 
-def _only_ours(path: Path, found: os.stat_result) -> None:
+def _check_owner_and_mode(path: Path, found: os.stat_result) -> None:
     getuid = getattr(os, "getuid", None)  # missing on platforms without Unix permissions
     if getuid is None:
         return

@@ -21,9 +21,9 @@ MAX_VALUE: Final = 4 << 20
 MAX_FILE_BYTES: Final = 16 << 20
 """The maximum total size of a run's files."""
 
-_BEGIN: Final = '{"token":"'
-_BETWEEN: Final = '","source":"'
-_DIGITS: Final = 32
+_PREFIX: Final = '{"token":"'
+_SEPARATOR: Final = '","source":"'
+_TOKEN_LENGTH: Final = 32
 """The length of the token that marks the reply."""
 
 
@@ -41,25 +41,25 @@ def usual() -> dict[str, Any]:
     }
 
 
-_USUAL: Final = usual()
-_END: Final = "," + plain_data.encode(_USUAL)[1:].decode()
-_TOKEN_AT: Final = len(_BEGIN)
-_TOKEN_END: Final = _TOKEN_AT + _DIGITS
-_SOURCE_AT: Final = _TOKEN_END + len(_BETWEEN)
+_DEFAULT_FIELDS: Final = usual()
+_SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
+_TOKEN_OFFSET: Final = len(_PREFIX)
+_TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
+_SOURCE_OFFSET: Final = _TOKEN_END + len(_SEPARATOR)
 
 
 def encode(token: str, source: str) -> bytes:
     """Encode a request. Raises `LocalError` if the source text cannot be sent."""
     return b"".join(
-        (_BEGIN.encode(), token.encode(), b'","source":', plain_data.encode(source), _END.encode())
+        (_PREFIX.encode(), token.encode(), b'","source":', plain_data.encode(source), _SUFFIX.encode())
     )
 
 
 def decode(content: str) -> dict[str, Any] | None:
     """Decode a request in this encoding. Return None for any other request."""
-    if not content.endswith(_END) or not content.startswith(_BETWEEN, _TOKEN_END):
+    if not content.endswith(_SUFFIX) or not content.startswith(_SEPARATOR, _TOKEN_END):
         return None
-    source, end = scanstring(content, _SOURCE_AT)
-    if end != len(content) - len(_END):
+    source, end = scanstring(content, _SOURCE_OFFSET)
+    if end != len(content) - len(_SUFFIX):
         return None
-    return {"token": content[_TOKEN_AT:_TOKEN_END], "source": source, **_USUAL}
+    return {"token": content[_TOKEN_OFFSET:_TOKEN_END], "source": source, **_DEFAULT_FIELDS}

@@ -18,13 +18,13 @@ class Stopwatch:
         watchers: called when it starts or stops.
     """
 
-    __slots__ = ("_clock", "_holders", "_since", "_sum", "watchers")
+    __slots__ = ("_clock", "_holders", "_since", "_total_seconds", "watchers")
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         self._clock = clock
         self._holders = 0
         self._since = 0.0
-        self._sum = 0.0
+        self._total_seconds = 0.0
         self.watchers: list[Callable[[], object]] = []
 
     def start(self) -> None:
@@ -33,16 +33,16 @@ class Stopwatch:
             self._since = self._clock()
         self._holders += 1
         if self._holders == 1:
-            self._tell()
+            self._notify_watchers()
 
     def stop(self) -> None:
         """Undo one `start`."""
         self._holders -= 1
         if not self._holders:
-            self._sum += self._clock() - self._since
-            self._tell()
+            self._total_seconds += self._clock() - self._since
+            self._notify_watchers()
 
-    def _tell(self) -> None:
+    def _notify_watchers(self) -> None:
         for watcher in list(self.watchers):
             watcher()
 
@@ -54,4 +54,4 @@ class Stopwatch:
     @property
     def seconds(self) -> float:
         """The total number of seconds measured so far."""
-        return self._sum + (self._clock() - self._since if self._holders else 0.0)
+        return self._total_seconds + (self._clock() - self._since if self._holders else 0.0)

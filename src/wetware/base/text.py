@@ -23,21 +23,23 @@ from wetware.errors import LocalError
 __all__ = ["NotTextError", "SavedStream", "decoded", "lines_of", "pem", "toml", "without_mark"]
 
 # UTF-32's little-endian mark begins with UTF-16's
-_MARKS: Final = (
+_BYTE_ORDER_MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-_LATIN: Final = (False, True, False, True)
+_UTF16_ZERO_PATTERN: Final = (False, True, False, True)
 """The positions of the zero bytes when two ASCII characters are encoded in UTF-16.
 
 UTF-8 text has no zero bytes.
 """
-_TYPED: Final = re.compile("[\u201c-\u201f\u2018-\u201b\xa0\u2000-\u200b\u202f\u3000]")
+_TYPOGRAPHIC_CHARACTERS: Final = re.compile("[\u201c-\u201f\u2018-\u201b\xa0\u2000-\u200b\u202f\u3000]")
 """Curly quotes, and spaces that parsers do not treat as whitespace."""
-_COOKIE: Final = re.compile(rb"\A(?:[ \t\f]*#[^\r\n]*\r?\n)?[ \t\f]*#.*?coding[:=][ \t]*([-\w.]+)")
+_ENCODING_DECLARATION: Final = re.compile(
+    rb"\A(?:[ \t\f]*#[^\r\n]*\r?\n)?[ \t\f]*#.*?coding[:=][ \t]*([-\w.]+)"
+)
 
 
 class NotTextError(LocalError):
@@ -55,8 +57,8 @@ def decoded(content: bytes, called: str, *, python: bool = False) -> str:
     Raises:
         NotTextError: the content is not text, or uses an undeclared encoding.
     """
-    encoding, content = _encoding(content)
-    named = _COOKIE.match(content) if python and encoding == "utf-8" else None
+    encoding, content = _detect_encoding(content)
+    named = _ENCODING_DECLARATION.match(content) if python and encoding == "utf-8" else None
     if named is not None:
         encoding = named[1].decode("ascii")
     try:
@@ -74,7 +76,7 @@ def decoded(content: bytes, called: str, *, python: bool = False) -> str:
 
 def without_mark(content: bytes) -> bytes:
     """Convert content with a byte-order mark to plain UTF-8. Other content is returned unchanged."""
-    encoding, rest = _encoding(content)
+    encoding, rest = _detect_encoding(content)
     if encoding == "utf-8":
         return rest
     try:
@@ -112,7 +114,7 @@ def toml(text: str) -> dict[str, Any]:
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         said = str(error)
     for number, line in enumerate(text.split("\n"), 1):
-        typed = _TYPED.search(line.partition("#")[0])
+        typed = _TYPOGRAPHIC_CHARACTERS.search(line.partition("#")[0])
         if typed is not None:
             instead = "a quote" if "\u2018" <= typed[0] <= "\u201f" else "a blank"
             said += f"; line {number} has {typed[0]!a} instead of {instead}"
@@ -142,26 +144,28 @@ class SavedStream:
         """
         if self._head is not None:
             piece = self._head + piece
-            if not final and any(mark.startswith(piece) and mark != piece for mark, _ in _MARKS):
+            if not final and any(mark.startswith(piece) and mark != piece for mark, _ in _BYTE_ORDER_MARKS):
                 self._head = piece
                 return b""
             self._head = None
-            mark, encoding = next((each for each in _MARKS if piece.startswith(each[0])), (b"", "utf-8"))
+            mark, encoding = next(
+                (each for each in _BYTE_ORDER_MARKS if piece.startswith(each[0])), (b"", "utf-8")
+            )
             piece = piece[len(mark) :]
             if encoding != "utf-8":
                 self._decoder = codecs.getincrementaldecoder(encoding)(errors="replace")
         return piece if self._decoder is None else self._decoder.decode(piece, final).encode()
 
 
-def _encoding(content: bytes) -> tuple[str, bytes]:
+def _detect_encoding(content: bytes) -> tuple[str, bytes]:
     """Return the encoding, and the content after the byte-order mark."""
-    for mark, encoding in _MARKS:
+    for mark, encoding in _BYTE_ORDER_MARKS:
         if content.startswith(mark):
             return encoding, content[len(mark) :]
-    if len(content) % 2 == 0 and len(content) >= len(_LATIN):
-        zeros = tuple(byte == 0 for byte in content[: len(_LATIN)])
-        if zeros == _LATIN:
+    if len(content) % 2 == 0 and len(content) >= len(_UTF16_ZERO_PATTERN):
+        zeros = tuple(byte == 0 for byte in content[: len(_UTF16_ZERO_PATTERN)])
+        if zeros == _UTF16_ZERO_PATTERN:
             return "utf-16-le", content
-        if zeros == _LATIN[::-1]:
+        if zeros == _UTF16_ZERO_PATTERN[::-1]:
             return "utf-16-be", content
     return "utf-8", content

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from wetware.bench.languages import Program, build
-from wetware.bench.measuring import by_turns, median, on_processors, processors, ratio
+from wetware.bench.measuring import median, on_processors, processors, ratio, run_interleaved_async
 from wetware.bench.nodes import started_nodes
 from wetware.bench.results import Cell, Chart, Section, Table
 from wetware.errors import LocalError, WetwareError
@@ -26,9 +26,9 @@ from wetware.node import Node
 
 __all__ = ["busy_workload", "core_counts"]
 
-_WORK: Final = {"C": 800_000_000, "Go": 800_000_000, "Python": 4_000_000}
+_TOTAL_ITERATIONS: Final = {"C": 800_000_000, "Go": 800_000_000, "Python": 4_000_000}
 """The total loop iterations of all processes in a run: about one second on one processor."""
-_THREE: Final = 3
+_CLUSTER_SIZE: Final = 3
 
 Spawn = Callable[[int, Sequence[str]], Any]
 """Starts the process with this number and these arguments, and returns an object to wait on."""
@@ -52,7 +52,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
         "one processor divided by the total on several.",
         {
             "rounds": rounds,
-            "loop turns": {name: work // part for name, work in _WORK.items()},
+            "loop turns": {name: work // part for name, work in _TOTAL_ITERATIONS.items()},
             "processors": cores,
         },
     )
@@ -60,7 +60,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
         section.left_out.append("speed-up: this program may use one processor only")
     speed_up: dict[str, list[tuple[float, float]]] = {}
     totals: dict[str, list[tuple[float, float]]] = {}
-    programs = await asyncio.to_thread(build, list(_WORK), folder)
+    programs = await asyncio.to_thread(build, list(_TOTAL_ITERATIONS), folder)
     section.left_out += [what for program in programs if program.guest is None for what in program.missing]
     for where, started in (("one node", _one_node), ("three nodes", _three_nodes)):
         rows: list[list[Cell]] = []
@@ -74,7 +74,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
                 except WetwareError as error:
                     section.left_out.append(f"{name}: {error}")
                     continue
-                work = _WORK[program.language] // part
+                work = _TOTAL_ITERATIONS[program.language] // part
                 for count in processes:
                     found = await _measure(spawn, pids, cores, count, work, rounds)
                     seconds = [median(found[each, work]) for each in cores]
@@ -108,7 +108,7 @@ async def _measure(
 
     ways = {(each, turns): way(each, turns) for turns in (0, work) for each in cores}
     named = {f"{each} {turns}": run for (each, turns), run in ways.items()}
-    found = await by_turns(named, rounds)
+    found = await run_interleaved_async(named, rounds)
     return dict(zip(ways, found.values(), strict=True))
 
 
@@ -123,7 +123,7 @@ async def _run(spawn: Spawn, count: int, work: int) -> float:
     codes = await asyncio.gather(*(one(number) for number in range(count)))
     took = time.perf_counter() - began
     if any(codes):
-        raise LocalError(f"a busy process ended with {max(codes)}")
+        raise LocalError(f"a benchmark process failed with exit code {max(codes)}")
     return took
 
 
@@ -149,7 +149,7 @@ async def _one_node() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
 
 @asynccontextmanager
 async def _three_nodes() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
-    async with started_nodes([()] * _THREE) as fleet:
+    async with started_nodes([()] * _CLUSTER_SIZE) as fleet:
         nodes = fleet.nodes
 
         async def prepare(program: Program) -> Spawn:
@@ -162,7 +162,7 @@ async def _three_nodes() -> AsyncIterator[tuple[Prepare, Sequence[int]]]:
 
             async def spawn(number: int, arguments: Sequence[str]) -> Any:
                 assert cid is not None
-                return await nodes[number % _THREE].remote.spawn(cid, args=arguments)
+                return await nodes[number % _CLUSTER_SIZE].remote.spawn(cid, args=arguments)
 
             return spawn
 

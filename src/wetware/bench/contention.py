@@ -32,14 +32,14 @@ from wetware.errors import LocalError
 
 __all__ = ["contention", "examples"]
 
-_HERE: Final = Path(__file__).resolve().parents[1]
-_PAUSE: Final = 0.005
-_NODES: Final = 2
+_PACKAGE_DIRECTORY: Final = Path(__file__).resolve().parents[1]
+_SAMPLE_INTERVAL_SECONDS: Final = 0.005
+_NODE_COUNT: Final = 2
 _MAX_LOCATIONS: Final = 12
 """The number of code locations to list."""
 
 
-_SITE: Final = """
+_SITE_SCRIPT: Final = """
 import asyncio, sys
 sys.path.insert(0, "")
 from pages import Site
@@ -57,7 +57,7 @@ _PROGRESS: Final = re.compile(rb"(\d+) of (\d+) known pages")
 
 def examples() -> Path | None:
     """Return the directory with the crawler and its site, in the package or in the repository."""
-    places = (_HERE / "examples", _HERE.parents[1] / "examples")
+    places = (_PACKAGE_DIRECTORY / "examples", _PACKAGE_DIRECTORY.parents[1] / "examples")
     return next((place for place in places if (place / "crawler" / "crawl.py").exists()), None)
 
 
@@ -71,7 +71,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         "last: running, waiting for a processor, and sleeping, by cause. An idle "
         "thread also sleeps: the event loop in its poll, a runner in its queue. Native "
         "threads belong to the engine.",
-        {"pages": pages, "nodes": _NODES},
+        {"pages": pages, "nodes": _NODE_COUNT},
     )
     found = examples()
     if found is None:
@@ -79,22 +79,22 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         return section
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        if found.parent == _HERE:  # the crawler builds its workers in its own directory
+        if found.parent == _PACKAGE_DIRECTORY:  # the crawler builds its workers in its own directory
             found = await asyncio.to_thread(shutil.copytree, found, folder / "examples")
-        grant = await stack.enter_async_context(_site(found, pages))
-        notes = [folder / f"{number}.json" for number in range(_NODES)]
+        grant = await stack.enter_async_context(_serve_site(found, pages))
+        notes = [folder / f"{number}.json" for number in range(_NODE_COUNT)]
         options = []
-        for number in range(_NODES):
+        for number in range(_NODE_COUNT):
             (folder / f"results-{number}").mkdir()
             options.append(("--http", grant, "--volume", f"results={folder / f'results-{number}'}"))
         fleet = await stack.enter_async_context(started_nodes(options, notes))
         say(f"crawling {pages} pages")
         seconds, threads, before = await _crawl(found, fleet, notes)
         await asyncio.sleep(1.2)  # each node writes its observations once a second
-        observed = [_since(*both) for both in zip(before, _read(notes), strict=True)]
+        observed = [_observations_since(*both) for both in zip(before, _read(notes), strict=True)]
     names = {int(thread): name for one in observed for thread, name in one["threads"].items()}
     section.settings["seconds"] = round(seconds, 1)
-    section.tables += [_shares(threads, names, seconds), _places(observed, names)]
+    section.tables += [_thread_state_table(threads, names, seconds), _code_location_table(observed, names)]
     late = [delay * 1000 for one in observed for delay in one["late"]]
     if late:
         rows = [
@@ -103,15 +103,15 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
             ["longest", max(late)],
         ]
         section.tables.append(Table("How late the event loop takes up something new", ["", "ms"], rows))
-    section.tables.append(_turns(observed))
+    section.tables.append(_longest_turns_table(observed))
     return section
 
 
 @contextlib.asynccontextmanager
-async def _site(found: Path, pages: int) -> AsyncIterator[str]:
+async def _serve_site(found: Path, pages: int) -> AsyncIterator[str]:
     """Serve the site to crawl, and yield the grant that lets nodes reach it."""
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-u", "-c", _SITE, str(pages)), cwd=found / "site", stdout=PIPE
+        *(sys.executable, "-u", "-c", _SITE_SCRIPT, str(pages)), cwd=found / "site", stdout=PIPE
     )
     try:
         assert process.stdout is not None
@@ -127,7 +127,7 @@ def _read(notes: Sequence[Path]) -> list[dict[str, Any]]:
     return [json.loads(note.read_text(encoding="utf-8")) for note in notes]
 
 
-def _since(before: dict[str, Any], now: dict[str, Any]) -> dict[str, Any]:
+def _observations_since(before: dict[str, Any], now: dict[str, Any]) -> dict[str, Any]:
     """Return the observations that a node has added since an earlier reading."""
     known = {(thread, place): count for thread, place, count in before["seen"]}
     seen = [(thread, place, count - known.get((thread, place), 0)) for thread, place, count in now["seen"]]
@@ -144,7 +144,7 @@ async def _crawl(
     """
     folder = notes[0].parent
     command = [str(found / "crawler" / "crawl.py"), "http://www.site.test/", "--delay", "0"]
-    command += ["--workers", str(_NODES), "--out", str(folder / "crawl")]
+    command += ["--workers", str(_NODE_COUNT), "--out", str(folder / "crawl")]
     with (folder / "errors").open("w+") as errors:
         process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-u", *command),
@@ -155,23 +155,23 @@ async def _crawl(
         assert process.stdout is not None
         try:
             if not await process.stdout.readline():
-                raise LocalError(f"the crawl did not start:\n{_said(errors)}")
+                raise LocalError(f"the crawl did not start:\n{_read_error_output(errors)}")
             before, began = _read(notes), time.perf_counter()
             threads = [Threads(node.pid) for node in fleet.nodes]
-            ended = asyncio.create_task(_last_page(process.stdout))
+            ended = asyncio.create_task(_wait_for_last_page(process.stdout))
             while not ended.done():
                 for each in threads:
                     each.sample()
-                await asyncio.sleep(_PAUSE)
+                await asyncio.sleep(_SAMPLE_INTERVAL_SECONDS)
             seconds = time.perf_counter() - began
             if not ended.result() and await process.wait():  # the workers may exit before reporting it
-                raise LocalError(f"the crawl failed:\n{_said(errors)}")
+                raise LocalError(f"the crawl failed:\n{_read_error_output(errors)}")
             return seconds, threads, before
         finally:
             await end(process, signal.SIGKILL)
 
 
-async def _last_page(told: asyncio.StreamReader) -> bool:
+async def _wait_for_last_page(told: asyncio.StreamReader) -> bool:
     """Wait for the last page. Return False if the crawl exits without reporting it."""
     while line := await told.readline():
         if (progress := _PROGRESS.search(line)) and progress[1] == progress[2]:
@@ -179,21 +179,21 @@ async def _last_page(told: asyncio.StreamReader) -> bool:
     return False
 
 
-def _said(errors: IO[str]) -> str:
+def _read_error_output(errors: IO[str]) -> str:
     errors.seek(0)
     return errors.read().strip()
 
 
-def _kind(name: str) -> str:
+def _thread_kind(name: str) -> str:
     """Return a thread's kind from its name, so that equivalent threads share a row."""
     return {"MainThread": "event loop"}.get(name, name.rstrip("0123456789").rstrip("-_"))
 
 
-def _shares(threads: Sequence[Threads], names: dict[int, str], seconds: float) -> Table:
+def _thread_state_table(threads: Sequence[Threads], names: dict[int, str], seconds: float) -> Table:
     found: dict[str, list[dict[str, float]]] = defaultdict(list)
     for each in threads:
         for thread, times in each.times.items():
-            found[_kind(names.get(thread, "native"))].append(times.shares(seconds, each.looks))
+            found[_thread_kind(names.get(thread, "native"))].append(times.shares(seconds, each.looks))
     rows: list[list[Cell]] = []
     for name, shares in sorted(found.items(), key=lambda one: -sum(share["processor"] for share in one[1])):
         sums = [sum(share[state] for share in shares) / len(threads) * 100 for state in STATES]
@@ -202,7 +202,7 @@ def _shares(threads: Sequence[Threads], names: dict[int, str], seconds: float) -
     return Table(title, ["threads", *STATES], rows)
 
 
-def _turns(observed: Sequence[dict[str, Any]]) -> Table:
+def _longest_turns_table(observed: Sequence[dict[str, Any]]) -> Table:
     """Tabulate the longest event loop turns of the nodes, including node and worker startup."""
     longest: dict[str, tuple[float, float, float]] = {}
     for one in observed:
@@ -216,13 +216,13 @@ def _turns(observed: Sequence[dict[str, Any]]) -> Table:
     return Table(title, ["what ran", "times", "in all, ms", "longest, ms"], rows)
 
 
-def _places(observed: Sequence[dict[str, Any]], names: dict[int, str]) -> Table:
+def _code_location_table(observed: Sequence[dict[str, Any]], names: dict[int, str]) -> Table:
     seen: Counter[tuple[str, str]] = Counter()
     looks: Counter[str] = Counter()
     for one in observed:
         for thread, place, count in one["seen"]:
-            seen[_kind(names[thread]), place] += count
-            looks[_kind(names[thread])] += count
+            seen[_thread_kind(names[thread]), place] += count
+            looks[_thread_kind(names[thread])] += count
     rows: list[list[Cell]] = [
         [name, place, round(count / looks[name] * 100, 1)]
         for (name, place), count in seen.most_common(_MAX_LOCATIONS)

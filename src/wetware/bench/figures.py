@@ -8,10 +8,10 @@ from typing import Any
 
 from wetware.bench.results import Chart
 
-__all__ = ["drawn"]
+__all__ = ["render_svg"]
 
 
-def drawn(chart: Chart) -> str | None:
+def render_svg(chart: Chart) -> str | None:
     """Return the chart as SVG, or None if matplotlib is missing."""
     try:
         matplotlib: Any = importlib.import_module("matplotlib")
@@ -22,9 +22,9 @@ def drawn(chart: Chart) -> str | None:
         figure = figures.Figure(figsize=(7, 3.6), layout="constrained")
         axes = figure.add_subplot()
         if chart.groups:
-            _bars(axes, chart)
+            _draw_bars(axes, chart)
         else:
-            _lines(axes, chart)
+            _draw_lines(axes, chart)
         axes.set_title(chart.title, loc="left")
         axes.set_xlabel(chart.x)
         axes.set_ylabel(chart.y)
@@ -35,7 +35,7 @@ def drawn(chart: Chart) -> str | None:
     return written.getvalue()
 
 
-def _bars(axes: Any, chart: Chart) -> None:
+def _draw_bars(axes: Any, chart: Chart) -> None:
     width = 0.8 / max(len(chart.series), 1)
     for number, (name, points) in enumerate(chart.series.items()):
         places = [at - 0.4 + (number + 0.5) * width for at, _ in points]
@@ -45,7 +45,7 @@ def _bars(axes: Any, chart: Chart) -> None:
         axes.axhline(chart.guide, color="gray", linewidth=0.8, linestyle="--")
 
 
-def _lines(axes: Any, chart: Chart) -> None:
+def _draw_lines(axes: Any, chart: Chart) -> None:
     for name, points in chart.series.items():
         axes.plot([x for x, _ in points], [y for _, y in points], marker="o", markersize=4, label=name)
     places = sorted({x for points in chart.series.values() for x, _ in points})

@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import Final, cast
 
 from wetware.bench.guard_cases import CASES
-from wetware.bench.guard_counts import COUNTED
+from wetware.bench.guard_counts import RUNS_PER_COUNT
 from wetware.bench.measuring import is_compiled
 from wetware.bench.results import Cell, Section, Table
 from wetware.errors import InternalError
@@ -53,7 +53,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
         "Guard",
         "The cost of one operation in interpreter steps, memory, system calls and bytes sent, "
         "next to the committed counts. An increase of more than ten percent is a failure.",
-        {"runs": COUNTED, "interpreter": interpreter()},
+        {"runs": RUNS_PER_COUNT, "interpreter": interpreter()},
     )
     found = await counts(instructions=not quick and shutil.which("valgrind") is not None, say=say)
     if not quick and shutil.which("valgrind") is None:
@@ -86,13 +86,13 @@ async def counts(*, instructions: bool, say: Callable[[str], None]) -> dict[str,
     found = cast("dict[str, dict[str, float]]", json.loads(await _run()))
     if instructions:
         for name, ours in found.items():
-            few, many = [await _instructions(name, runs) for runs in (1, 3)]
-            ours["instructions"] = (many - few) / 2 / COUNTED
+            few, many = [await _count_instructions(name, runs) for runs in (1, 3)]
+            ours["instructions"] = (many - few) / 2 / RUNS_PER_COUNT
             say(f"{CASES[name][0]}: {ours['instructions']:,.0f} instructions")
     return found
 
 
-async def _instructions(name: str, runs: int) -> int:
+async def _count_instructions(name: str, runs: int) -> int:
     program = ["valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]
     told = _INSTRUCTIONS.search(await _run(name, str(runs), below=program))
     if told is None:

@@ -77,7 +77,7 @@ async def _message(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     yield run
 
 
-def _count(connection: Connection, traffic: Traffic) -> None:
+def _count_traffic(connection: Connection, traffic: Traffic) -> None:
     """Count the messages and bytes that this end of a connection sends."""
     link: Any = connection.link
     send = link.send
@@ -88,10 +88,10 @@ def _count(connection: Connection, traffic: Traffic) -> None:
 
     link.send = counted
 
-    def told(_line: str) -> None:
+    def count_message(_line: str) -> None:
         traffic.messages += 1
 
-    connection.trace(told)
+    connection.trace(count_message)
 
 
 @asynccontextmanager
@@ -101,7 +101,7 @@ async def _call(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
         mine, _ = vat.connect_memory(other)
         echo = mine.bootstrap(Signer)
         await echo.sign(challenge=_VALUE)
-        _count(mine, traffic)
+        _count_traffic(mine, traffic)
 
         async def run(count: int) -> None:
             for _ in range(count):
@@ -197,7 +197,7 @@ async def _log(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
         log.close()
 
 
-class _Voice:
+class _UnsignedMessageFactory:
     """Creates a node's messages in the simulated gossip, without signing them."""
 
     def __init__(self, me: PeerId) -> None:
@@ -215,7 +215,7 @@ async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Simulate nodes that monitor each other over a network without loss or delay."""
     peers = [PeerId.of_public_key(bytes([number]) * 32) for number in range(8)]
     nodes = {
-        peer: Gossip(peer, _Voice(peer), 1, random.Random(number), 0.0, contacts=peers[:1])  # noqa: S311 - a seed
+        peer: Gossip(peer, _UnsignedMessageFactory(peer), 1, random.Random(number), 0.0, contacts=peers[:1])  # noqa: S311 - a seed
         for number, peer in enumerate(peers)
     }
     tick = Settings().tick

@@ -25,12 +25,12 @@ from typing import Any, Final
 
 from wetware.bench.guard_cases import CASES, Traffic
 
-__all__ = ["COUNTED", "counts_of"]
+__all__ = ["RUNS_PER_COUNT", "counts_of"]
 
-COUNTED: Final = 200
+RUNS_PER_COUNT: Final = 200
 """The number of runs for each count."""
 
-_CALLS: Final = frozenset(
+_SYSTEM_CALL_NAMES: Final = frozenset(
     {"send", "sendmsg", "recv", "recv_into", "poll", "select", "control"}
     | {"read", "readv", "write", "writev", "pread", "pwrite", "preadv", "pwritev", "fsync", "fdatasync"}
     | {"open", "close", "posix_fallocate", "ftruncate", "fstat", "stat", "lseek"}
@@ -42,21 +42,21 @@ async def counts_of(name: str) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as folder:
         traffic = Traffic()
         async with CASES[name][1](Path(folder), traffic) as run:
-            await run(COUNTED)
+            await run(RUNS_PER_COUNT)
             sent = traffic.messages, traffic.bytes
-            await run(COUNTED)
+            await run(RUNS_PER_COUNT)
             found: dict[str, float] = {
                 "messages": traffic.messages - sent[0],
                 "bytes": traffic.bytes - sent[1],
-                "steps": await _steps(run),
-                "system calls": await _system_calls(run),
-                "memory": await _memory(run),
+                "steps": await _count_bytecodes(run),
+                "system calls": await _count_system_calls(run),
+                "memory": await _peak_memory(run),
             }
     # A lower count only reflects the loop's own system calls for the counting coroutine.
-    return {what: count / COUNTED for what, count in found.items() if count > COUNTED / 20}
+    return {what: count / RUNS_PER_COUNT for what, count in found.items() if count > RUNS_PER_COUNT / 20}
 
 
-async def _steps(run: Any) -> int:
+async def _count_bytecodes(run: Any) -> int:
     """Count bytecode instructions."""
     count = 0
 
@@ -68,7 +68,7 @@ async def _steps(run: Any) -> int:
             count += 1
         return trace
 
-    task = asyncio.ensure_future(run(COUNTED))
+    task = asyncio.ensure_future(run(RUNS_PER_COUNT))
     sys.settrace(trace)
     try:
         await task
@@ -77,17 +77,17 @@ async def _steps(run: Any) -> int:
     return count
 
 
-async def _system_calls(run: Any) -> int:
+async def _count_system_calls(run: Any) -> int:
     """Count calls of functions that make system calls."""
     count = 0
 
     def profile(_frame: FrameType, event: str, function: Any) -> None:
         nonlocal count
-        if event == "c_call" and function.__name__ in _CALLS:
+        if event == "c_call" and function.__name__ in _SYSTEM_CALL_NAMES:
             where = getattr(function, "__module__", None) or type(function.__self__).__name__
             count += where in {"posix", "socket", "SSLSocket", "epoll"}
 
-    task = asyncio.ensure_future(run(COUNTED))
+    task = asyncio.ensure_future(run(RUNS_PER_COUNT))
     sys.setprofile(profile)
     try:
         await task
@@ -96,28 +96,28 @@ async def _system_calls(run: Any) -> int:
     return count
 
 
-async def _memory(run: Any) -> int:
+async def _peak_memory(run: Any) -> int:
     """Return the peak number of allocated bytes."""
     gc.collect()
     gc.disable()
     tracemalloc.start()
     try:
-        await run(COUNTED)
+        await run(RUNS_PER_COUNT)
         return tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()
         gc.enable()
 
 
-async def _work(name: str, runs: int) -> None:
+async def _run_case(name: str, runs: int) -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with CASES[name][1](Path(folder), Traffic()) as run:
             for _ in range(runs):
-                await run(COUNTED)
+                await run(RUNS_PER_COUNT)
 
 
 if __name__ == "__main__":
     if sys.argv[1:]:
-        asyncio.run(_work(sys.argv[1], int(sys.argv[2])))
+        asyncio.run(_run_case(sys.argv[1], int(sys.argv[2])))
     else:
         sys.stdout.write(json.dumps({name: asyncio.run(counts_of(name)) for name in CASES}))

@@ -22,7 +22,6 @@ from pathlib import Path
 from typing import TypeVar
 
 __all__ = [
-    "by_turns",
     "children",
     "disturbance",
     "machine",
@@ -32,6 +31,7 @@ __all__ = [
     "processor_time",
     "processors",
     "ratio",
+    "run_interleaved_async",
     "turns",
 ]
 
@@ -54,20 +54,22 @@ def ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
 def turns(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
     """Run the variants interleaved, and return each one's results by round."""
     found: dict[str, list[T]] = {name: [] for name in ways}
-    for name in _order(ways, rounds):
+    for name in _run_order(ways, rounds):
         found[name].append(ways[name]())
     return found
 
 
-async def by_turns(ways: Mapping[str, Callable[[], Awaitable[T]]], rounds: int) -> dict[str, list[T]]:
+async def run_interleaved_async(
+    ways: Mapping[str, Callable[[], Awaitable[T]]], rounds: int
+) -> dict[str, list[T]]:
     """Run asynchronous variants interleaved, and return each variant's results by round."""
     found: dict[str, list[T]] = {name: [] for name in ways}
-    for name in _order(ways, rounds):
+    for name in _run_order(ways, rounds):
         found[name].append(await ways[name]())
     return found
 
 
-def _order(names: Iterable[str], rounds: int) -> Iterator[str]:
+def _run_order(names: Iterable[str], rounds: int) -> Iterator[str]:
     """Yield the run order. Every second round is reversed, so that drift affects all variants equally."""
     names = list(names)
     for number in range(rounds):
@@ -84,13 +86,13 @@ def on_processors(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
     """Restrict all threads of this process, and of `pids`, to this number of processors."""
     usual = set(processors())
     try:
-        _keep([os.getpid(), *pids], set(sorted(usual)[:count]))
+        _set_affinity([os.getpid(), *pids], set(sorted(usual)[:count]))
         yield
     finally:
-        _keep([os.getpid(), *pids], usual)
+        _set_affinity([os.getpid(), *pids], usual)
 
 
-def _keep(pids: Sequence[int], chosen: set[int]) -> None:
+def _set_affinity(pids: Sequence[int], chosen: set[int]) -> None:
     for pid in pids:
         for thread in Path(f"/proc/{pid}/task").iterdir():
             with contextlib.suppress(ProcessLookupError):  # it has already exited

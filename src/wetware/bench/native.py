@@ -41,14 +41,14 @@ KERNELS: Final = {  # name: description, size for compiled languages, size for P
 }
 _SIZES: Final = {("Go", "json"): 60}  # its library uses reflection
 _LIMITS: Final = Limits(memory=1 << 30)
-_HERE: Final[dict[str, tuple[bool, Literal["shared", "process"]]]] = {
+_NODE_VARIANTS: Final[dict[str, tuple[bool, Literal["shared", "process"]]]] = {
     "here": (False, "shared"),
     "here, ww start": (True, "shared"),
     "here, isolated": (False, "process"),
 }
 """The node variants: whether the node is a `ww start` process, and where its processes run."""
 
-_Way = Callable[[str, int], Awaitable[tuple[float, str]]]
+_Variant = Callable[[str, int], Awaitable[tuple[float, str]]]
 
 
 async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
@@ -65,7 +65,7 @@ async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None
     programs = await asyncio.to_thread(build, [language.name for language in LANGUAGES], folder)
     async with Node() as library, Node(command=True) as started:
         await started.prepare()  # like a node that has run Python before
-        bars: dict[str, dict[str, list[tuple[float, float]]]] = {name: {} for name in _HERE}
+        bars: dict[str, dict[str, list[tuple[float, float]]]] = {name: {} for name in _NODE_VARIANTS}
         for program in programs:
             section.left_out += program.missing
             if program.guest is None:
@@ -76,7 +76,7 @@ async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None
             except WetwareError as error:
                 section.left_out.append(f"{program.language}, here: {error}")
                 continue
-            ways = _ways(program, loaded)
+            ways = _variants(program, loaded)
             rows, beside = await _compare(program.language, ways, rounds, part, say)
             columns = ["", *(f"{name}, ms" for name in ways), *(f"{name} / native" for name in beside)]
             section.tables.append(Table(f"{program.language}: processor time", columns, rows))
@@ -90,18 +90,21 @@ async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None
     return section
 
 
-def _ways(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[str, _Way]:
-    ways: dict[str, _Way] = {}
+def _variants(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[str, _Variant]:
+    ways: dict[str, _Variant] = {}
     if program.native is not None:
-        ways["native"] = partial(_native, program.native)
+        ways["native"] = partial(_run_native, program.native)
     if program.guest is not None and program.guest.suffix == ".wasm":
-        ways["wasmtime"] = _plain(program.guest)
-    ways |= {name: partial(_here, *loaded[ours], isolation) for name, (ours, isolation) in _HERE.items()}
+        ways["wasmtime"] = _wasmtime_variant(program.guest)
+    ways |= {
+        name: partial(_run_on_node, *loaded[ours], isolation)
+        for name, (ours, isolation) in _NODE_VARIANTS.items()
+    }
     return ways
 
 
 async def _compare(
-    language: str, ways: dict[str, _Way], rounds: int, part: int, say: Callable[[str], None]
+    language: str, ways: dict[str, _Variant], rounds: int, part: int, say: Callable[[str], None]
 ) -> tuple[list[list[Cell]], dict[str, list[float]]]:
     """Return one row for each program, and each variant's time relative to native."""
     rows: list[list[Cell]] = []
@@ -130,7 +133,7 @@ async def _compare(
     return rows, beside
 
 
-async def _native(command: Sequence[str], kernel: str, size: int) -> tuple[float, str]:
+async def _run_native(command: Sequence[str], kernel: str, size: int) -> tuple[float, str]:
     def run() -> tuple[float, str]:
         child = subprocess.Popen([*command, kernel, str(size)], stdout=subprocess.PIPE, text=True)  # noqa: S603 - what was just built
         assert child.stdout is not None
@@ -139,13 +142,13 @@ async def _native(command: Sequence[str], kernel: str, size: int) -> tuple[float
         _, status, usage = os.wait4(child.pid, 0)
         child.returncode = os.waitstatus_to_exitcode(status)
         if child.returncode:
-            raise LocalError(f"the native program {kernel} ended with {child.returncode}")
+            raise LocalError(f"the native program {kernel} failed with exit code {child.returncode}")
         return usage.ru_utime + usage.ru_stime, result
 
     return await asyncio.to_thread(run)
 
 
-def _plain(guest: Path) -> _Way:
+def _wasmtime_variant(guest: Path) -> _Variant:
     """Return the variant that runs a guest in the stock wasmtime package, with wasmtime's own WASI."""
     from wasmtime import Engine, ExitTrap, Linker, Module, Store, WasiConfig
 
@@ -167,7 +170,9 @@ def _plain(guest: Path) -> _Way:
                 start(store)  # type: ignore[operator]  # it is a function
             except ExitTrap as ended:
                 if ended.code:
-                    raise LocalError(f"{kernel} in plain wasmtime ended with {ended.code}") from None
+                    raise LocalError(
+                        f"{kernel} failed in plain wasmtime with exit code {ended.code}"
+                    ) from None
             return time.thread_time() - began, Path(out.name).read_text(encoding="utf-8").strip()
 
     async def way(kernel: str, size: int) -> tuple[float, str]:
@@ -176,7 +181,7 @@ def _plain(guest: Path) -> _Way:
     return way
 
 
-async def _here(
+async def _run_on_node(
     node: Node, program: Loaded, isolation: Literal["shared", "process"], kernel: str, size: int
 ) -> tuple[float, str]:
     process = await node.spawn(
@@ -185,5 +190,5 @@ async def _here(
     assert process.stdout is not None
     result = (await process.stdout.read()).decode().strip()
     if await process.wait():
-        raise LocalError(f"{kernel} as a process here: {await process.monitor()}")
+        raise LocalError(f"{kernel} failed on the node: {await process.monitor()}")
     return process.info().cpu, result

@@ -30,7 +30,7 @@ from wetware.errors import LocalError
 
 __all__ = ["Fleet", "StartedNode", "end", "started_nodes"]
 
-_OBSERVED: Final = """
+_OBSERVED_NODE_SCRIPT: Final = """
 import sys
 from pathlib import Path
 from wetware.bench.observed_node import Observer
@@ -78,7 +78,9 @@ async def started_nodes(
         pids = {}
         async with _start_timeout():
             for number, given in enumerate(options):
-                program = ["-c", _OBSERVED, str(observed[number])] if observed else ["-m", "wetware"]
+                program = (
+                    ["-c", _OBSERVED_NODE_SCRIPT, str(observed[number])] if observed else ["-m", "wetware"]
+                )
                 process = await asyncio.create_subprocess_exec(
                     *(sys.executable, *program, "start", "--json", "--listen", "127.0.0.1:0", *given),
                     env=environment,
@@ -114,7 +116,7 @@ async def _peer(process: Process) -> str:
     assert process.stdout is not None
     line = await process.stdout.readline()
     if not line:
-        raise LocalError("a node for the measurement did not start; `ww doctor` says what is wrong here")
+        raise LocalError("a benchmark node did not start; run `ww doctor` to find the cause")
     return str(json.loads(line)["peer"])
 
 

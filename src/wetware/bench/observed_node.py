@@ -3,7 +3,7 @@
 Invariants:
 
 1. Thread states are read from outside (`thread_states.py`), at no cost to the node. Information that is only
-   available inside is sampled every `PAUSE` seconds by a lightweight thread.
+   available inside is sampled every `SAMPLE_INTERVAL_SECONDS` seconds by a lightweight thread.
 2. The file is rewritten every second, because a node exits without notice.
 3. Event loop callbacks are measured in CPU time, so that other load on the machine has little effect.
 """
@@ -20,9 +20,9 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, Final
 
-__all__ = ["PAUSE", "Observer"]
+__all__ = ["SAMPLE_INTERVAL_SECONDS", "Observer"]
 
-PAUSE: Final = 0.05
+SAMPLE_INTERVAL_SECONDS: Final = 0.05
 _PACKAGE: Final = f"{Path(__file__).resolve().parents[1]}/"
 
 
@@ -52,7 +52,7 @@ class Observer:
             began = time.thread_time()
             run(handle)
             took = time.thread_time() - began
-            noted = self._turns.setdefault(_called(handle._callback), [0, 0.0, 0.0])  # noqa: SLF001 - as above
+            noted = self._turns.setdefault(_callback_name(handle._callback), [0, 0.0, 0.0])  # noqa: SLF001 - as above
             noted[:] = noted[0] + 1, noted[1] + took, max(noted[2], took)
 
         handles._run = timed  # noqa: SLF001 - as above
@@ -60,7 +60,7 @@ class Observer:
     def _run(self) -> None:
         written = time.monotonic()
         while True:
-            time.sleep(PAUSE)
+            time.sleep(SAMPLE_INTERVAL_SECONDS)
             self._look()
             if time.monotonic() > written + 1:
                 written = time.monotonic()
@@ -75,7 +75,7 @@ class Observer:
             self._names[thread.native_id] = thread.name
             if thread is threading.current_thread():
                 continue
-            self._seen[thread.native_id, _place(frame)] += 1
+            self._seen[thread.native_id, _code_location(frame)] += 1
             if self._loop is None and thread is threading.main_thread():
                 self._loop = _loop_of(frame)
         if self._loop is not None:
@@ -90,14 +90,14 @@ class Observer:
         new.replace(self._path)
 
 
-def _called(callback: Any) -> str:
+def _callback_name(callback: Any) -> str:
     """Return the name of a callback, or of a task's coroutine."""
     task = getattr(callback, "__self__", None)
     coroutine = task.get_coro() if isinstance(task, asyncio.Task) else callback
     return str(getattr(coroutine, "__qualname__", type(coroutine).__name__))
 
 
-def _place(frame: FrameType) -> str:
+def _code_location(frame: FrameType) -> str:
     """Return the current function or, if that is in the standard library, its caller in this package."""
     inner = frame.f_code.co_name
     caller: FrameType | None = frame

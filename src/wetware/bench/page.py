@@ -8,7 +8,7 @@ from html import escape
 from typing import Final
 
 from wetware.base.installing import install_command
-from wetware.bench.figures import drawn
+from wetware.bench.figures import render_svg
 from wetware.bench.measuring import disturbance
 from wetware.bench.results import Cell, Section, Table, shown
 
@@ -30,11 +30,11 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
     parts = [
         '<!doctype html><html lang="en"><meta charset="utf-8"><title>wetware: performance</title>',
         f"<style>{_STYLE}</style><h1>wetware: performance</h1>",
-        _facts(machine),
+        _facts_table(machine),
     ]
     if disturbed := disturbance(machine):
         parts.append(_text(disturbed, "failed"))
-    pictures = {id(chart): drawn(chart) for section in sections for chart in section.charts}
+    pictures = {id(chart): render_svg(chart) for section in sections for chart in section.charts}
     if None in pictures.values():
         parts.append(f'<p class="note">For figures: <code>{escape(install_command("matplotlib"))}</code></p>')
     for section in sections:
@@ -46,7 +46,7 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
                 parts.append(f'<img alt="{escape(chart.title)}" src="data:image/svg+xml;base64,{data}">')
         parts += [_table(table) for table in section.tables]
         parts += [_text(f"Left out: {what}", "note") for what in section.left_out]
-        parts.append(f"<details><summary>Settings</summary>{_facts(section.settings)}</details>")
+        parts.append(f"<details><summary>Settings</summary>{_facts_table(section.settings)}</details>")
     return "\n".join([*parts, "</html>", ""])
 
 
@@ -54,7 +54,7 @@ def _text(text: str, kind: str = "") -> str:
     return f'<p class="{kind}">{escape(text)}</p>' if kind else f"<p>{escape(text)}</p>"
 
 
-def _facts(facts: Mapping[str, object]) -> str:
+def _facts_table(facts: Mapping[str, object]) -> str:
     rows = (f"<tr><th>{escape(name)}<td>{escape(str(value))}" for name, value in facts.items())
     return f"<table>{''.join(rows)}</table>"
 

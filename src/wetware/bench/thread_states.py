@@ -30,7 +30,7 @@ STATES: Final = (
     "else",
 )
 
-_CALLS: Final = {  # system call numbers: futex, the polling calls, and writes that reach a disk
+_SYSTEM_CALL_NUMBERS: Final = {  # system call numbers: futex, the polling calls, and writes that reach a disk
     "x86_64": ({202}, {7, 232, 281, 271}, {0, 1, 17, 18, 19, 20, 74, 75}),
     "aarch64": ({98}, {22, 73}, {63, 64, 65, 66, 67, 68, 82, 83}),
 }
@@ -60,7 +60,9 @@ class Threads:
 
     def __init__(self, pid: int) -> None:
         self._folder = Path(f"/proc/{pid}/task")
-        self._futexes, self._polls, self._files = _CALLS.get(platform.machine(), (set(), set(), set()))
+        self._futexes, self._polls, self._files = _SYSTEM_CALL_NUMBERS.get(
+            platform.machine(), (set(), set(), set())
+        )
         self._runtime = runtime_address(pid)
         self._first: dict[int, tuple[float, float]] = {}
         self.times: dict[int, ThreadTimes] = {}

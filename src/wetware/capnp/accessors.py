@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.capnp import runtime, templates
 from wetware.capnp.client import Client
-from wetware.capnp.templates import made_of
+from wetware.capnp.templates import instantiate
 from wetware.capnp.wire import listtypes
 
 if TYPE_CHECKING:
@@ -66,9 +66,11 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
     match kind:
         case "Bool":
             values = {"at": offset >> 3, "mask": 1 << (offset & 7)}
-            read = made_of(templates.read_true_bool if default else templates.read_bool, **values)
+            read = instantiate(templates.read_true_bool if default else templates.read_bool, **values)
             return Accessors(
-                read, read, made_of(templates.write_true_bool if default else templates.write_bool, **values)
+                read,
+                read,
+                instantiate(templates.write_true_bool if default else templates.write_bool, **values),
             )
         case "Void" | "VoidMember":
             return Accessors(
@@ -76,40 +78,40 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
             )
         case "Group":
             return Accessors(
-                made_of(templates.read_group, kind=type_),
-                made_of(templates.read_group, kind=type_.Builder),
+                instantiate(templates.read_group, kind=type_),
+                instantiate(templates.read_group, kind=type_.Builder),
                 None,
             )
     at = offset * 8
     match kind:
         case "Text":
-            read = made_of(templates.read_text, at=at, default=default or "")
-            return Accessors(read, read, made_of(templates.write_text, at=at))
+            read = instantiate(templates.read_text, at=at, default=default or "")
+            return Accessors(read, read, instantiate(templates.write_text, at=at))
         case "Data":
-            read = made_of(templates.read_data, at=at, default=default or b"")
-            return Accessors(read, read, made_of(templates.write_data, at=at))
+            read = instantiate(templates.read_data, at=at, default=default or b"")
+            return Accessors(read, read, instantiate(templates.write_data, at=at))
         case "Struct":
             return Accessors(
-                made_of(templates.read_struct, at=at, kind=type_, default=default),
-                made_of(templates.build_struct, at=at, kind=type_.Builder, default=default),
-                made_of(templates.write_struct, at=at, kind=type_.Builder),
+                instantiate(templates.read_struct, at=at, kind=type_, default=default),
+                instantiate(templates.build_struct, at=at, kind=type_.Builder, default=default),
+                instantiate(templates.write_struct, at=at, kind=type_.Builder),
             )
         case "Interface" | "Capability":
-            read = made_of(templates.read_client, at=at, kind=type_ or Client)
-            return Accessors(read, read, made_of(templates.write_client, at=at))
+            read = instantiate(templates.read_client, at=at, kind=type_ or Client)
+            return Accessors(read, read, instantiate(templates.write_client, at=at))
         case "AnyPointer":
-            built = made_of(templates.build_any, at=at, default=default)
+            built = instantiate(templates.build_any, at=at, default=default)
             return Accessors(
-                made_of(templates.read_any, at=at, default=default),
+                instantiate(templates.read_any, at=at, default=default),
                 built,
-                made_of(templates.write_any, at=at),
+                instantiate(templates.write_any, at=at),
             )
     values = {"at": at, "kind": type_ or LISTS[kind]}
-    built = made_of(templates.build_list, default=default, **values)
+    built = instantiate(templates.build_list, default=default, **values)
     return Accessors(
-        made_of(templates.read_list, default=default, **values),
+        instantiate(templates.read_list, default=default, **values),
         built,
-        made_of(templates.write_list, **values),
+        instantiate(templates.write_list, **values),
     )
 
 
@@ -125,21 +127,21 @@ def data_accessors(name: str, kind: str, type_: Any, offset: int, default: Any) 
     short = f"{kind[0].lower()}{form.size * 8}"
     if kind == "Enum":
         values["kind"] = type_
-        read, write = made_of(templates.read_enum, **values), made_of(templates.write_enum, **values)
+        read, write = instantiate(templates.read_enum, **values), instantiate(templates.write_enum, **values)
     elif form.format in ("<f", "<d"):
         values["bits"] = int.from_bytes(form.pack(default or 0.0), "little")
         values["put"] = getattr(runtime, f"put_masked_{short}")
         values["unmask"] = getattr(runtime, f"unmask_{short}")
-        write = made_of(templates.write_float, **values)
-        read = made_of(
+        write = instantiate(templates.write_float, **values)
+        read = instantiate(
             templates.read_masked_float if values["bits"] else templates.read_number,
             unpack=form.unpack_from,
             **values,
         )
     else:
         values["put"] = getattr(runtime, f"put_{short}")
-        write = made_of(templates.write_number, **values)
-        read = made_of(
+        write = instantiate(templates.write_number, **values)
+        read = instantiate(
             templates.read_masked_number if default else templates.read_number,
             unpack=form.unpack_from,
             **values,
@@ -160,7 +162,7 @@ def member_accessors(plain: Accessors, name: str, tag_at: int, tag: int) -> Acce
     """
     values = {"name": name, "tag_at": tag_at, "tag": tag}
     return Accessors(
-        made_of(templates.read_member, read=plain.read, **values),
-        made_of(templates.read_member, read=plain.build, **values),
-        plain.write and made_of(templates.write_member, write=plain.write, **values),
+        instantiate(templates.read_member, read=plain.read, **values),
+        instantiate(templates.read_member, read=plain.build, **values),
+        plain.write and instantiate(templates.write_member, write=plain.write, **values),
     )

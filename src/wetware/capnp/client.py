@@ -86,7 +86,7 @@ def release(client: Client) -> None:
     client._release()  # noqa: SLF001 - this file's own
 
 
-class _AtOnce(hooks.Hook):
+class _UnbatchedHook(hooks.Hook):
     """Wraps a hook so that its calls are written immediately."""
 
     __slots__ = ("_hook",)
@@ -108,7 +108,7 @@ def at_once(client: C) -> C:
     calling, and pass the original client to others.
     """
     hook = client._hook  # noqa: SLF001 - this file's own slot
-    return client if hook is None else type(client)(_AtOnce(hook))
+    return client if hook is None else type(client)(_UnbatchedHook(hook))
 
 
 def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:

@@ -25,10 +25,10 @@ from wetware.capnp.runtime import PACK_ERRORS, mask_f32, mask_f64, two_members
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-__all__ = ["filler"]
+__all__ = ["make_fill_method"]
 
 
-def filler(builder: Any) -> Callable[..., None]:
+def make_fill_method(builder: Any) -> Callable[..., None]:
     """Return the `_fill` method for a builder class."""
     reader = builder.__bases__[0]
     fields = {name: one for name, one in fields_of(reader).items() if one.annotation()[0] != "Void"}
@@ -46,11 +46,15 @@ def filler(builder: Any) -> Callable[..., None]:
         body += [f"    raise _two_members(self, {', '.join(map(repr, union))})"]
     if packed:
         given = ", ".join(packed)
-        body += ["try:", f"    _pack(self._s, self._o, {values_of(packed, names)})", "except _errors:"]
+        body += [
+            "try:",
+            f"    _pack(self._s, self._o, {pack_arguments_source(packed, names)})",
+            "except _errors:",
+        ]
         body += [f"    {', '.join(f'self.{name}' for name in packed)} = {given}", "    raise"]
     for name, one in fields.items():
         if name not in packed:
-            body.append(f"if {name} is not None: {statement(name, one, fresh=not is_group(reader))}")
+            body.append(f"if {name} is not None: {assignment_source(name, one, fresh=not is_group(reader))}")
     parameters = [f"{name}=_default_{name}" if name in packed else f"{name}=None" for name in fields]
     parameters += [f"{name}=None" for name in second]
     head = f"def _fill(self{', *, ' if parameters else ''}{', '.join(parameters)}):"
@@ -66,7 +70,7 @@ def is_group(reader: Any) -> bool:
     return "new" not in reader._declared
 
 
-def statement(name: str, field: Field, *, fresh: bool) -> str:
+def assignment_source(name: str, field: Field, *, fresh: bool) -> str:
     """Return the statement that sets a non-data field or a union member from its parameter."""
     kind = field.annotation()[0]
     if kind == "Group":
@@ -113,7 +117,7 @@ def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[st
     return packed
 
 
-def values_of(packed: Mapping[str, Field], names: dict[str, Any]) -> str:
+def pack_arguments_source(packed: Mapping[str, Field], names: dict[str, Any]) -> str:
     """Return the source code of the arguments to `pack`.
 
     Each value is XORed with its default, and booleans that share a byte are combined.

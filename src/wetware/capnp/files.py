@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["read_file", "write_file"]
 
 R = TypeVar("R", bound="StructReader")
-PIECE = 1 << 20
+CHUNK_BYTES = 1 << 20
 
 
 def write_file(
@@ -89,7 +89,7 @@ def plain_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
 def packed_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
     """Yield the messages of a packed file."""
     framer = PackedFramer(limits)
-    while data := file.read(PIECE):
+    while data := file.read(CHUNK_BYTES):
         yield from framer.feed(data)
     if framer.pending or not framer.at_word:
         raise DecodeError("the file ends in the middle of a message")

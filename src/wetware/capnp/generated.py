@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, TypeAlias, Type
 
 from wetware.capnp import interfaces, members, pending, values
 from wetware.capnp.client import Client as AnyClient
-from wetware.capnp.construction import filler
+from wetware.capnp.construction import make_fill_method
 from wetware.capnp.hooks import Context as CallContext
 from wetware.capnp.interfaces import client_methods, server_methods
-from wetware.capnp.members import Derived, declare, second_names, wide
+from wetware.capnp.members import Derived, declare, int64_fields, second_names
 from wetware.capnp.pending import PendingCall
 from wetware.capnp.runtime import (
     AnyPipeline,
@@ -94,7 +94,7 @@ class StructReader(values.StructReader):
 
     _declared: ClassVar[dict[str, Any]] = {}
     _second_names: Any = Derived(second_names)
-    _wide: Any = Derived(wide)
+    _wide: Any = Derived(int64_fields)
 
     def __init_subclass__(cls, size: tuple[int, int] = (0, 0), id: int | None = None) -> None:  # noqa: A002 - as in schemas
         super().__init_subclass__()
@@ -109,7 +109,7 @@ class StructBuilder(struct_builder.StructBuilder):
 
     __slots__ = ()
 
-    _fill: Any = Derived(filler)
+    _fill: Any = Derived(make_fill_method)
 
 
 class Client(AnyClient):

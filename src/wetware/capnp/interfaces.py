@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Self
 
 from wetware.capnp import templates
 from wetware.capnp.hooks import NO_PIPELINING
-from wetware.capnp.members import Member, found
+from wetware.capnp.members import Member, resolve_name
 from wetware.capnp.runtime import MethodInfo, outcome
-from wetware.capnp.templates import made_of
+from wetware.capnp.templates import instantiate
 from wetware.capnp.values import StructReader
 from wetware.capnp.wire.notation import camel
 
@@ -48,21 +48,23 @@ class Method(Member):
     def params(self) -> Any:
         """Return the struct class of the parameters."""
         text: str = self.declared.__annotations__.get("params", "_rt.Empty_Fields]")
-        return found(self.owner, text.removeprefix("_rt.Unpack[").removesuffix("_Fields]"))
+        return resolve_name(self.owner, text.removeprefix("_rt.Unpack[").removesuffix("_Fields]"))
 
     def promise(self) -> Any:
         """Return the class of the pending results, or None for a streaming method."""
         text: str = self.declared.__annotations__["return"]
-        return None if text.startswith("_rt.Awaitable") else found(self.owner, text)
+        return None if text.startswith("_rt.Awaitable") else resolve_name(self.owner, text)
 
     def make(self) -> Any:
         """Create the function that makes the call."""
         builder, promise = self.params().Builder, self.promise()
         values = {"id": self.owner._id, "number": self.number, "params": builder, "promise": promise}
         if promise is None:
-            made = made_of(templates.stream, **values)
+            made = instantiate(templates.stream, **values)
         else:
-            made = made_of(templates.call, hints=0 if len(promise.__bases__) > 1 else NO_PIPELINING, **values)
+            made = instantiate(
+                templates.call, hints=0 if len(promise.__bases__) > 1 else NO_PIPELINING, **values
+            )
         made.__doc__, made.__name__ = self.declared.__doc__, self.name
         made.__qualname__, made.__module__ = self.declared.__qualname__, self.declared.__module__
         made.__wrapped__ = builder._fill  # so that `help` shows the parameters

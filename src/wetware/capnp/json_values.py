@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 __all__ = ["from_json", "to_json"]
 
 # The largest integer that every JSON parser preserves. Version 1 modules do not mark their 64-bit fields.
-EXACT = 1 << 53
-FLOATS = {"inf": "Infinity", "-inf": "-Infinity", "nan": "NaN"}
+MAX_EXACT_INTEGER = 1 << 53
+NON_FINITE_NAMES = {"inf": "Infinity", "-inf": "-Infinity", "nan": "NaN"}
 
 
 def to_json(struct: StructReader, *, indent: int | None = None) -> str:
@@ -35,28 +35,28 @@ def to_json(struct: StructReader, *, indent: int | None = None) -> str:
         EncodeError: it contains a capability or an AnyPointer.
         DecodeError, MessageLimitError: as for `to_dict`.
     """
-    return json.dumps(at_once(struct, plain), ensure_ascii=False, indent=indent)
+    return json.dumps(at_once(struct, to_json_value), ensure_ascii=False, indent=indent)
 
 
-def plain(value: Any, *, wide: bool = False) -> Any:
+def to_json_value(value: Any, *, wide: bool = False) -> Any:
     """Convert a value for the `json` module. `wide` marks 64-bit integers."""
     if isinstance(value, StructReader):
         kind = type(value)
         long: frozenset[str] = getattr(kind, "_wide", frozenset())
-        return {spelled(kind, name): plain(inner, wide=name in long) for name, inner in items(value)}
+        return {spelled(kind, name): to_json_value(inner, wide=name in long) for name, inner in items(value)}
     if isinstance(value, ListReader):
         long_elements = isinstance(value, ScalarList) and value._t.code in "qQ"  # noqa: SLF001 - the wire layer's
-        return [plain(element, wide=long_elements) for element in value]
+        return [to_json_value(element, wide=long_elements) for element in value]
     if isinstance(value, (bytes, memoryview)):
         return list(value)
     if isinstance(value, CapnpEnum):
         name = enumerant(value)
         return int(value) if name.isdigit() else name
     if isinstance(value, float) and not math.isfinite(value):
-        return FLOATS[repr(value)]
+        return NON_FINITE_NAMES[repr(value)]
     if isinstance(value, (Client, AnyPointerReader)):
         raise EncodeError("a capability or an AnyPointer cannot be represented as JSON")
-    if wide or (isinstance(value, int) and abs(value) > EXACT):
+    if wide or (isinstance(value, int) and abs(value) > MAX_EXACT_INTEGER):
         return str(value)
     return value
 

@@ -22,7 +22,7 @@ from wetware.capnp import templates
 from wetware.capnp.accessors import FORMATS, LISTS, accessors, member_accessors
 from wetware.capnp.pending import Pipeline
 from wetware.capnp.runtime import AnyPipeline, list_of_enum, list_of_interface, list_of_struct
-from wetware.capnp.templates import made_of
+from wetware.capnp.templates import instantiate
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,7 +37,7 @@ __all__ = [
     "Pipelined",
     "declare",
     "fields_of",
-    "found",
+    "resolve_name",
     "tag_at",
 ]
 
@@ -54,7 +54,7 @@ def declare(cls: Any) -> None:
             setattr(cls, name, names.get(value) or Nested(cls, name, value))  # may be defined later
 
 
-def found(owner: Any, path: str) -> Any:
+def resolve_name(owner: Any, path: str) -> Any:
     """Look up a name in a generated class's module, such as `Person` or `common_capnp.Point`."""
     first, *rest = path.split(".")
     value = owner._names[first]
@@ -133,7 +133,7 @@ class Nested(Member):
 
     def install(self) -> None:
         """Replace this object with the class."""
-        setattr(self.owner, self.name, found(self.owner, self.path))
+        setattr(self.owner, self.name, resolve_name(self.owner, self.path))
 
 
 class Field(Member):
@@ -174,14 +174,14 @@ class Field(Member):
             return kind, self.of()
         if not path or kind == "Which":
             return kind, None
-        type_ = found(self.owner, path)
-        make = LISTS_OF.get(kind)
+        type_ = resolve_name(self.owner, path)
+        make = LIST_TYPE_FACTORIES.get(kind)
         return kind, make(type_) if make else type_
 
     def install(self) -> None:
         """Create the field's properties in the reader and builder classes."""
         if self.name == "which":
-            self.replace(self.owner, property(self.which(), doc=WHICH))
+            self.replace(self.owner, property(self.which(), doc=WHICH_DOCSTRING))
             return
         made = accessors(self.name, *self.kind(), self.offset, self.default)
         if self.tag is not None:
@@ -192,13 +192,19 @@ class Field(Member):
     def which(self) -> Any:
         """Create the function that returns the name of a union's active member."""
         names = tuple(re.findall(r"'(\w+)'", self.owner.__annotations__[self.name]))
-        return made_of(
+        return instantiate(
             templates.which, at=self.offset * 2, names=names[:-1], count=len(names) - 1, unknown=names[-1]
         )
 
 
-LISTS_OF = {"StructList": list_of_struct, "EnumList": list_of_enum, "InterfaceList": list_of_interface}
-WHICH = "The union's member that is set; the last name of its type stands for one of a newer schema."
+LIST_TYPE_FACTORIES = {
+    "StructList": list_of_struct,
+    "EnumList": list_of_enum,
+    "InterfaceList": list_of_interface,
+}
+WHICH_DOCSTRING = (
+    "The union's member that is set; the last name of its type stands for one of a newer schema."
+)
 
 
 def fields_of(owner: Any) -> dict[str, Field]:
@@ -227,7 +233,7 @@ def second_names(cls: Any) -> frozenset[str]:
     return frozenset(name for name, one in declared if isinstance(one, Field) and one.name != name)
 
 
-def wide(cls: Any) -> frozenset[str]:
+def int64_fields(cls: Any) -> frozenset[str]:
     """Return a struct's 64-bit integer fields, which are strings in JSON."""
     fields = fields_of(reader_of(cls)).items()
     return frozenset(name for name, one in fields if one.annotation()[0] in ("Int64", "UInt64"))
@@ -243,9 +249,9 @@ class Has(Member):
         """Create the property."""
         field = self.owner._declared[self.field]
         if field.tag is None:
-            return property(made_of(templates.has, at=field.offset * 8))
+            return property(instantiate(templates.has, at=field.offset * 8))
         return property(
-            made_of(templates.has_member, at=field.offset * 8, tag_at=tag_at(self.owner), tag=field.tag)
+            instantiate(templates.has_member, at=field.offset * 8, tag_at=tag_at(self.owner), tag=field.tag)
         )
 
 
@@ -262,14 +268,14 @@ class Init(Member):
         kind, type_ = field.kind()
         if kind == "Group":
             data, pointers = extent(type_)
-            made = made_of(templates.init_group, kind=type_.Builder, data=data, pointers=pointers)
+            made = instantiate(templates.init_group, kind=type_.Builder, data=data, pointers=pointers)
         elif kind == "Struct":
-            made = made_of(templates.init_struct, at=field.offset * 8, kind=type_.Builder)
+            made = instantiate(templates.init_struct, at=field.offset * 8, kind=type_.Builder)
         else:
-            made = made_of(templates.init_list, at=field.offset * 8, kind=type_ or LISTS[kind])
+            made = instantiate(templates.init_list, at=field.offset * 8, kind=type_ or LISTS[kind])
         if field.tag is not None:
             member = templates.init_member if kind in ("Group", "Struct") else templates.init_list_member
-            made = made_of(member, init=made, tag_at=tag_at(reader), tag=field.tag)
+            made = instantiate(member, init=made, tag_at=tag_at(reader), tag=field.tag)
         made.__name__ = self.name
         return made
 
@@ -288,7 +294,7 @@ def extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
         elif kind == "Bool":
             data.add((field.offset >> 3, -(1 << (field.offset & 7))))
         elif kind == "Group":
-            more, further = extent(found(group, type_))
+            more, further = extent(resolve_name(group, type_))
             data.update(more)
             pointers.update(further)
         elif not kind.startswith("Void"):
@@ -309,6 +315,6 @@ class Pipelined(Member):
     def make(self) -> Any:
         """Create the property."""
         name = self.owner.__annotations__[self.name].partition("[")[2].rstrip("]")
-        kind = AnyPipeline if name == "_rt.AnyPipeline" else found(self.owner, name)
+        kind = AnyPipeline if name == "_rt.AnyPipeline" else resolve_name(self.owner, name)
         template = templates.pipelined_struct if issubclass(kind, Pipeline) else templates.pipelined_client
-        return property(made_of(template, kind=kind, path=self.path))
+        return property(instantiate(template, kind=kind, path=self.path))

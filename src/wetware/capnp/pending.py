@@ -31,7 +31,7 @@ P = TypeVar("P", bound="Pipeline")
 R_co = TypeVar("R_co", covariant=True, bound=StructReader)
 
 
-_shortcut: list[Callable[[hooks.Answer], object]] = []
+_before_wait_hook: list[Callable[[hooks.Answer], object]] = []
 
 
 def set_shortcut(wait: Callable[[hooks.Answer], object] | None) -> None:
@@ -40,7 +40,7 @@ def set_shortcut(wait: Callable[[hooks.Answer], object] | None) -> None:
     A guest's loop uses it to get the answer without another turn. By default (`runner`), it writes calls that
     have nothing to be batched with.
     """
-    _shortcut[:] = [] if wait is None else [wait]
+    _before_wait_hook[:] = [] if wait is None else [wait]
 
 
 class Pipeline:
@@ -87,8 +87,8 @@ class PendingCall(Pipeline, Generic[R_co]):
 
     def __await__(self) -> Generator[Any, None, R_co]:
         answer = self._answer
-        if _shortcut and not answer.done:
-            _shortcut[0](answer)
+        if _before_wait_hook and not answer.done:
+            _before_wait_hook[0](answer)
         if not answer.done:
             future = asyncio.get_running_loop().create_future()
             answer.listen(lambda _: None if future.done() else future.set_result(None))

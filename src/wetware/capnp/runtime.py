@@ -162,7 +162,7 @@ unpack_f64 = cast("FloatUnpacker", F64.unpack_from)
 pack_u16 = U16.pack_into
 
 
-def putter(form: Struct, name: str) -> Callable[..., None]:
+def make_integer_setter(form: Struct, name: str) -> Callable[..., None]:
     """Create the function behind the setters of one integer type.
 
     It XORs the value with the default, and names the field in errors.
@@ -178,14 +178,14 @@ def putter(form: Struct, name: str) -> Callable[..., None]:
     return put
 
 
-put_u8 = putter(U8, "UInt8")
-put_u16 = putter(U16, "UInt16")
-put_u32 = putter(U32, "UInt32")
-put_u64 = putter(U64, "UInt64")
-put_i8 = putter(I8, "Int8")
-put_i16 = putter(I16, "Int16")
-put_i32 = putter(I32, "Int32")
-put_i64 = putter(I64, "Int64")
+put_u8 = make_integer_setter(U8, "UInt8")
+put_u16 = make_integer_setter(U16, "UInt16")
+put_u32 = make_integer_setter(U32, "UInt32")
+put_u64 = make_integer_setter(U64, "UInt64")
+put_i8 = make_integer_setter(I8, "Int8")
+put_i16 = make_integer_setter(I16, "Int16")
+put_i32 = make_integer_setter(I32, "Int32")
+put_i64 = make_integer_setter(I64, "Int64")
 
 
 def put_f32(struct: StructBuilder, offset: int, value: float, field: str) -> None:
@@ -336,10 +336,10 @@ class Server(hooks.ServerBase, ABC):
         if client is not None:
             client.Server = cls
         else:
-            take_second_names(cls)
+            adapt_aliases(cls)
 
 
-def take_second_names(cls: type[Server]) -> None:
+def adapt_aliases(cls: type[Server]) -> None:
     """Adapt a server class that uses legacy aliases, so that it can be called by the primary names."""
     for base in cls.__mro__:
         for name, (old, params) in base.__dict__.get("_second_names", {}).items():
@@ -349,10 +349,10 @@ def take_second_names(cls: type[Server]) -> None:
             code = getattr(method, "__code__", None)
             taken = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount] if code is not None else ()
             renamed = {new: second for new, second in params.items() if second in taken}
-            setattr(cls, name, by_second_names(method, renamed) if renamed else method)
+            setattr(cls, name, with_parameter_aliases(method, renamed) if renamed else method)
 
 
-def by_second_names(method: Any, renamed: dict[str, str]) -> Any:
+def with_parameter_aliases(method: Any, renamed: dict[str, str]) -> Any:
     """Wrap a method so that it receives some parameters under their aliases."""
 
     @wraps(method)

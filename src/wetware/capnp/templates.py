@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. The strings in templates (`"at"`, `"size"`, …) are placeholders for constants. `made_of` copies a template
-   and substitutes the values of one field.
+1. The strings in templates (`"at"`, `"size"`, …) are placeholders for constants. `instantiate` copies a
+   template and substitutes the values of one field.
 2. Templates are not closures, because all closures of a function share its code object. The interpreter
    specialises a code object for the class that it sees, so one shared by many classes would stay slow.
 3. Data is stored XORed with the field's default (https://capnproto.org/encoding.html#structs).
@@ -34,7 +34,7 @@ from wetware.capnp.wire.builder import new_message
 from wetware.capnp.wire.enums import enum_number
 
 
-def made_of(template: Any, **constants: Any) -> Any:
+def instantiate(template: Any, **constants: Any) -> Any:
     """Return a copy of a template with these constants substituted."""
     code = template.__code__
     values = [constants.get(one, one) if one.__class__ is str else one for one in code.co_consts]

@@ -43,10 +43,10 @@ __all__ = ["StructReader", "at_once", "fill", "from_dict", "items", "spelled", "
 R = TypeVar("R", bound="StructReader")
 T = TypeVar("T")
 
-SPARE = 1 << 18
+EXTRA_TRAVERSAL_WORDS = 1 << 18
 """The number of words that a conversion may read beyond four times the size of its message."""
 # Pickles are trusted, so they may be as large as memory allows.
-PICKLED = Limits(traversal_words=1 << 40, message_bytes=1 << 40)
+PICKLE_LIMITS = Limits(traversal_words=1 << 40, message_bytes=1 << 40)
 
 
 class StructReader(wire.StructReader):
@@ -76,7 +76,7 @@ class StructReader(wire.StructReader):
 
     def __deepcopy__(self, _memo: dict[int, Any]) -> Self:
         """Return an independent copy. Capabilities are shared."""
-        return built(type(self), self) if issubclass(type(self), StructBuilder) else snapshot(self)
+        return copy_to_builder(type(self), self) if issubclass(type(self), StructBuilder) else snapshot(self)
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
         message = frame(self)
@@ -98,11 +98,11 @@ class StructReader(wire.StructReader):
 
 def unpickled(kind: Any, data: bytes) -> Any:
     """Restore a struct from its pickled message."""
-    found = kind.read(data, PICKLED)
-    return built(kind, found) if issubclass(kind, StructBuilder) else found
+    found = kind.read(data, PICKLE_LIMITS)
+    return copy_to_builder(kind, found) if issubclass(kind, StructBuilder) else found
 
 
-def built(kind: Any, struct: wire.StructReader) -> Any:
+def copy_to_builder(kind: Any, struct: wire.StructReader) -> Any:
     """Return a builder with a copy of a struct, as the root of a new message."""
     message = MessageBuilder()
     message.set_root(struct)
@@ -118,13 +118,13 @@ def has_capabilities(struct: wire.StructReader) -> bool:
     return False
 
 
-def per_class(find: Callable[[type[Any]], T]) -> Callable[[type[Any]], T]:
+def cache_per_class(find: Callable[[type[Any]], T]) -> Callable[[type[Any]], T]:
     """Cache a function's result for each class."""
     once: Any = cache(find)
     return cast("Callable[[type[Any]], T]", once)
 
 
-@per_class
+@cache_per_class
 def fields(kind: type[StructReader]) -> tuple[str, ...]:
     """Return a struct's field names, without aliases and without Void fields outside the union."""
     code = kind.Builder._fill.__code__  # type: ignore[attr-defined]  # generated classes have it
@@ -133,7 +133,7 @@ def fields(kind: type[StructReader]) -> tuple[str, ...]:
     return tuple(name for name in names if name not in second)
 
 
-@per_class
+@cache_per_class
 def members(kind: type[StructReader]) -> frozenset[str]:
     """Return the names of the members of the struct's union."""
     found = set()
@@ -148,14 +148,14 @@ def members(kind: type[StructReader]) -> frozenset[str]:
     return frozenset(found)
 
 
-@per_class
-def is_whole(kind: type[StructReader]) -> bool:
+@cache_per_class
+def is_struct_class(kind: type[StructReader]) -> bool:
     """Return whether a class is a struct rather than a group."""
     return hasattr(kind, "new")
 
 
-@per_class
-def voids(kind: type[StructReader]) -> frozenset[str]:
+@cache_per_class
+def void_field_names(kind: type[StructReader]) -> frozenset[str]:
     """Return the Python and schema names of the Void fields outside the union."""
     null = null_struct(kind)
     others = set(vars(kind)) - set(fields(kind))
@@ -171,8 +171,8 @@ def spelled(kind: type[StructReader], name: str) -> str:
     return known.get(name) or camel(name)
 
 
-@per_class
-def by_any_name(kind: type[StructReader]) -> dict[str, str]:
+@cache_per_class
+def python_names(kind: type[StructReader]) -> dict[str, str]:
     """Map the Python and schema names of a struct's fields to their Python names."""
     names = fields(kind)
     second: frozenset[str] = getattr(kind, "_second_names", frozenset())
@@ -201,7 +201,7 @@ def items(struct: StructReader) -> Iterator[tuple[str, Any]]:
         value = getattr(struct, name)
         if isinstance(value, memoryview):
             value = bytes(value)
-        elif isinstance(value, StructReader) and value._m is EMPTY and is_whole(type(value)):
+        elif isinstance(value, StructReader) and value._m is EMPTY and is_struct_class(type(value)):
             if name not in union:
                 continue
             value = {}
@@ -215,14 +215,14 @@ def items(struct: StructReader) -> Iterator[tuple[str, Any]]:
 
 def equal(one: StructReader, other: StructReader) -> bool:
     """Return whether two structs of the same type are equal. A null text or list equals an empty one."""
-    if is_whole(type(one)) and is_whole(type(other)):
+    if is_struct_class(type(one)) and is_struct_class(type(other)):
         with suppress(DecodeError):  # capabilities have no canonical form
             if canonical(one) == canonical(other):
                 return True
-    return comparable(one) == comparable(other)
+    return comparable_fields(one) == comparable_fields(other)
 
 
-def comparable(struct: StructReader) -> dict[str, Any]:
+def comparable_fields(struct: StructReader) -> dict[str, Any]:
     """Return a struct's fields, with AnyPointers replaced by the canonical form of their targets."""
     found = dict(items(struct))
     for name, value in found.items():
@@ -243,7 +243,7 @@ def at_once(struct: StructReader, convert: Callable[[StructReader], T]) -> T:
     if isinstance(message, Arena):
         return convert(struct)
     before, seen = message.budget, message._seen
-    allowed = message.budget = min(before, SPARE + (sum(map(len, message.segments)) >> 1))
+    allowed = message.budget = min(before, EXTRA_TRAVERSAL_WORDS + (sum(map(len, message.segments)) >> 1))
     message._seen = None  # otherwise rereading a large list would hardly count against the limit
     try:
         return convert(struct)
@@ -299,14 +299,14 @@ def fill(struct: Any, values: Mapping[str, Any]) -> None:
     """Set the fields of a struct or group that is being built, as `from_dict` does."""
     kind = type(struct)
     reader = kind.__bases__[0]
-    names = by_any_name(reader)
+    names = python_names(reader)
     for key, value in values.items():
         name = names.get(key)
-        if name is None and key in voids(reader):
+        if name is None and key in void_field_names(reader):
             continue
         if name is None:
             raise EncodeError(f"{reader.__name__} has no field {key}; it has {', '.join(fields(reader))}")
-        start = starter(struct, name) if isinstance(value, (Mapping, list, tuple)) else None
+        start = find_init_method(struct, name) if isinstance(value, (Mapping, list, tuple)) else None
         if start is not None:
             if isinstance(value, Mapping) is takes_count(start):
                 raise refusal(name, value)  # a struct was given for a list, or vice versa
@@ -322,10 +322,10 @@ def fill(struct: Any, values: Mapping[str, Any]) -> None:
         elif value is not None or name in members(reader):
             if getattr(kind, name).fset is None:  # a group, which takes only a mapping
                 raise refusal(name, value)
-            fitting(value, partial(setattr, struct, name), partial(getattr, struct, name))
+            write_converted(value, partial(setattr, struct, name), partial(getattr, struct, name))
 
 
-def starter(struct: Any, name: str) -> Any:
+def find_init_method(struct: Any, name: str) -> Any:
     """Return the method that initializes a struct, group or list field, or None for other fields."""
     for candidate in (f"init_{name}", f"init_{name}_"):  # the first one may be a field
         if callable(getattr(type(struct), candidate, None)):
@@ -334,7 +334,7 @@ def starter(struct: Any, name: str) -> Any:
 
 
 def takes_count(start: Any) -> bool:
-    """Return whether a method from `starter` creates a list, and therefore takes a length."""
+    """Return whether a method from `find_init_method` creates a list, and therefore takes a length."""
     count: int = start.__code__.co_argcount
     return count == 2
 
@@ -347,10 +347,10 @@ def fill_list(target: Any, values: Any) -> None:
         elif isinstance(value, (list, tuple)) and hasattr(target, "init"):
             fill_list(target.init(index, len(value)), value)
         else:
-            fitting(value, partial(target.__setitem__, index), partial(target.__getitem__, index))
+            write_converted(value, partial(target.__setitem__, index), partial(target.__getitem__, index))
 
 
-def fitting(value: Any, write: Callable[[Any], object], read: Callable[[], Any]) -> None:
+def write_converted(value: Any, write: Callable[[Any], object], read: Callable[[], Any]) -> None:
     """Write a value. If it does not fit, try to convert it to a number, bytes or an enum value.
 
     A Bool field accepts only a bool, not `"false"` or 0, and no other field accepts a bool.
@@ -358,7 +358,7 @@ def fitting(value: Any, write: Callable[[Any], object], read: Callable[[], Any])
     try:
         write(value)
     except EncodeError:
-        for form in FORMS.get(type(value), ()):
+        for form in CONVERSIONS.get(type(value), ()):
             with suppress(ValueError, TypeError, EncodeError):
                 write(form(value))
                 return
@@ -386,7 +386,7 @@ def whole(value: float) -> int:
     return int(value)
 
 
-FORMS: dict[type, tuple[Callable[[Any], Any], ...]] = {
+CONVERSIONS: dict[type, tuple[Callable[[Any], Any], ...]] = {
     str: (int, float),
     float: (whole,),
     list: (bytes,),

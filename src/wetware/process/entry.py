@@ -17,7 +17,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
-from wetware.process.states import ALIVE, NEXT, PAUSED, STARTING, Lifecycle
+from wetware.process.states import ALIVE, NEXT_STATES, PAUSED, STARTING, Lifecycle
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -37,7 +37,7 @@ FIRST_PID: Final = 2
 MAX_PID: Final = 0xFFFF_FFFF
 """Pids are UInt32 on the wire; after this one they wrap around to `FIRST_PID`."""
 
-_SHOWN_LINKS: Final = 8
+_MAX_SHOWN_LINKS: Final = 8
 
 
 class Entry:
@@ -136,14 +136,14 @@ class Entry:
 
     def enter(self, state: Lifecycle) -> None:
         """Change the state. Raises `InternalError` for a transition that is not in `TRANSITIONS`."""
-        if state not in NEXT[self.state]:
+        if state not in NEXT_STATES[self.state]:
             raise InternalError(f"invalid transition to state {state}, please report this: {self.describe()}")
         self.state = state  # type: ignore[misc]  # see above
 
     @property
     def live(self) -> bool:
         """Whether the process is neither ending nor exited. Only a live process's requests take effect."""
-        return self.state in _LIVE
+        return self.state in _LIVE_STATES
 
     def is_within(self, root: Entry) -> bool:
         """Return whether the process is `root` or one of its descendants. Takes O(depth) time."""
@@ -161,8 +161,8 @@ class Entry:
             parts.append(f"stopped: {self.reason}")
         if self.links:
             pids = [str(other.pid) for other in self.links]
-            more = f" and {len(pids) - _SHOWN_LINKS} more" if len(pids) > _SHOWN_LINKS else ""
-            parts.append(f"linked to {', '.join(pids[:_SHOWN_LINKS])}{more}")
+            more = f" and {len(pids) - _MAX_SHOWN_LINKS} more" if len(pids) > _MAX_SHOWN_LINKS else ""
+            parts.append(f"linked to {', '.join(pids[:_MAX_SHOWN_LINKS])}{more}")
         for name, held in (
             ("links elsewhere", self.foreign),
             ("children", self.children),
@@ -182,4 +182,4 @@ def takes_effect(by: Entry | None) -> bool:
     return by is None or by.live
 
 
-_LIVE: Final = frozenset({STARTING, ALIVE, PAUSED})
+_LIVE_STATES: Final = frozenset({STARTING, ALIVE, PAUSED})

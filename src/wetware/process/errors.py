@@ -14,7 +14,7 @@ from wetware.process.entry import INIT_PID
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["EndingError", "InitError", "illegal", "limit_reached", "no_init"]
+__all__ = ["EndingError", "InitError", "illegal_stimulus_error", "init_error", "limit_reached"]
 
 
 class EndingError(ClosedError):
@@ -25,7 +25,7 @@ class InitError(LocalError):
     """The request was refused because process 1 (INIT) cannot be killed, paused, linked or watched."""
 
 
-def no_init(verb: str) -> InitError:
+def init_error(verb: str) -> InitError:
     """Return the error for an operation that is not allowed on INIT."""
     return InitError(f"process {INIT_PID} is the root of the process tree and cannot be {verb}")
 
@@ -40,7 +40,7 @@ def limit_reached(name: str, used: int, allowed: int, whose: str) -> LimitError:
     )
 
 
-def illegal(stimulus: object, entry: Entry) -> InternalError:
+def illegal_stimulus_error(stimulus: object, entry: Entry) -> InternalError:
     """Return the error for a stimulus that is illegal in this state; the text describes the process."""
     return InternalError(
         f"{type(stimulus).__name__} is illegal in this state, please report this: {entry.describe()}"

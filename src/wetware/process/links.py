@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import InternalError
 from wetware.process.ending import end, link_signal
 from wetware.process.entry import takes_effect
-from wetware.process.errors import limit_reached, no_init
+from wetware.process.errors import init_error, limit_reached
 from wetware.process.instructions import EndForeign, Instruction
 from wetware.process.reasons import Linked, NodeLost
 from wetware.process.states import EXITED
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Links"]
 
-_NOTHING: Final[tuple[Instruction, ...]] = ()
+_NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
 
 class Links:
@@ -67,11 +67,11 @@ class Links:
         """Handle `Link`."""
         a, b = stimulus.a, stimulus.b
         if not takes_effect(stimulus.by):
-            return _NOTHING
+            return _NO_INSTRUCTIONS
         if a is self._init or b is self._init:
-            raise no_init("linked")
+            raise init_error("linked")
         if a is b:
-            return _NOTHING
+            return _NO_INSTRUCTIONS
         for dead, other in ((a, b), (b, a)):
             if dead.state == EXITED:
                 out: list[Instruction] = []
@@ -81,22 +81,22 @@ class Links:
             self.check_limit(a)
             self.check_limit(b)
             self.connect(a, b)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     def unlink(self, stimulus: Unlink) -> Sequence[Instruction]:
         """Handle `Unlink`."""
         a, b = stimulus.a, stimulus.b
         if takes_effect(stimulus.by) and a.links and b.links and b in a.links:
             del a.links[b], b.links[a]
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     def link_foreign(self, stimulus: LinkForeign) -> Sequence[Instruction]:
         """Handle `LinkForeign`."""
         entry, peer = stimulus.entry, stimulus.peer
         if not takes_effect(stimulus.by):
-            return _NOTHING
+            return _NO_INSTRUCTIONS
         if entry is self._init:
-            raise no_init("linked")
+            raise init_error("linked")
         if isinstance(peer, int):
             raise InternalError(
                 f"a remote process cannot be identified by an integer: {peer} would be read as a local pid"
@@ -108,7 +108,7 @@ class Links:
             entry.foreign = entry.foreign or {}
             entry.foreign[peer] = None
             self.peers.setdefault(peer, {})[entry] = None
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     def unlink_foreign(self, stimulus: UnlinkForeign) -> Sequence[Instruction]:
         """Handle `UnlinkForeign`."""
@@ -116,7 +116,7 @@ class Links:
         if takes_effect(stimulus.by) and entry.foreign and peer in entry.foreign:
             del entry.foreign[peer]
             self._forget(entry, peer)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     def foreign_ended(self, stimulus: ForeignEnded) -> Sequence[Instruction]:
         """Handle `ForeignEnded`."""

@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 
     from wetware.process.entry import Entry
 
-__all__ = ["OWNED", "Owner"]
+__all__ = ["ACCOUNT_PROCESSES", "Owner"]
 
-OWNED = "account-processes"
+ACCOUNT_PROCESSES = "account-processes"
 """The name of this limit in errors."""
 
 

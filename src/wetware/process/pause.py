@@ -27,14 +27,14 @@ if TYPE_CHECKING:
 
 __all__ = ["pause", "register_handler", "resume", "start"]
 
-_NOTHING: Final[tuple[Instruction, ...]] = ()
+_NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
 
 def start(entry: Entry) -> Sequence[Instruction]:
     """Mark the fiber as created: enter `alive`, or `paused` if a pause was already requested."""
     entry.enter(ALIVE)
     if entry.pending_pause is None:
-        return _NOTHING
+        return _NO_INSTRUCTIONS
     return pause(entry, force=entry.pending_pause)
 
 
@@ -42,7 +42,7 @@ def pause(entry: Entry, *, force: bool) -> Sequence[Instruction]:
     """Pause a process. No effect if it is ending, or already paused in the same way."""
     if entry.state == STARTING:
         entry.pending_pause = force or bool(entry.pending_pause)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
     if entry.state == ALIVE:
         entry.enter(PAUSED)
         if entry.handler and not force:
@@ -51,7 +51,7 @@ def pause(entry: Entry, *, force: bool) -> Sequence[Instruction]:
         return _suspend(entry)
     if entry.state == PAUSED and force and not entry.suspended:
         return _suspend(entry)
-    return _NOTHING
+    return _NO_INSTRUCTIONS
 
 
 def resume(entry: Entry) -> Sequence[Instruction]:
@@ -59,7 +59,7 @@ def resume(entry: Entry) -> Sequence[Instruction]:
     if entry.state == STARTING:
         entry.pending_pause = None
     if entry.state != PAUSED:
-        return _NOTHING
+        return _NO_INSTRUCTIONS
     entry.enter(ALIVE)
     out: list[Instruction] = []
     if entry.suspended:
@@ -74,13 +74,13 @@ def resume(entry: Entry) -> Sequence[Instruction]:
 def register_handler(entry: Entry, *, present: bool) -> Sequence[Instruction]:
     """Record whether the guest has a handler. No effect on an ending process."""
     if not entry.live:
-        return _NOTHING
+        return _NO_INSTRUCTIONS
     entry.handler = present
     if entry.told_pause and not present:
         entry.told_pause = False
         if not entry.suspended:
             return _suspend(entry)
-    return _NOTHING
+    return _NO_INSTRUCTIONS
 
 
 def _suspend(entry: Entry) -> Sequence[Instruction]:

@@ -39,18 +39,18 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
 
-__all__ = ["RECORDED", "Recorder"]
+__all__ = ["DEFAULT_HISTORY_LENGTH", "Recorder"]
 
-RECORDED: Final = 256
+DEFAULT_HISTORY_LENGTH: Final = 256
 """The number of stimuli to retain: enough for about fifty short-lived processes."""
 
 
-Spawned = tuple[Entry, Entry | None, Entry | None, tuple[Hashable, ...]]
+SpawnRecord = tuple[Entry, Entry | None, Entry | None, tuple[Hashable, ...]]
 """A successful `Spawn`: the new process, the requesting process, the linked process, and the monitors."""
 
 
 @record(slots=True)
-class Refused:
+class RefusalRecord:
     """A refused stimulus, or a refused spawn below `ppid`, with the kind of the error."""
 
     stimulus: Stimulus | None
@@ -67,8 +67,8 @@ class Recorder:
 
     __slots__ = ("_ring", "add")
 
-    def __init__(self, length: int = RECORDED) -> None:
-        self._ring: deque[Stimulus | Spawned | Refused] = deque(maxlen=length)
+    def __init__(self, length: int = DEFAULT_HISTORY_LENGTH) -> None:
+        self._ring: deque[Stimulus | SpawnRecord | RefusalRecord] = deque(maxlen=length)
         self.add = self._ring.append
         """Records a stimulus that is about to be handled."""
 
@@ -83,9 +83,9 @@ class Recorder:
             return
         last = self._ring[-1]
         if isinstance(last, Spawn):
-            self._ring[-1] = Refused(None, last.ppid, type(error).__name__)
-        elif refused and not isinstance(last, tuple | Refused):
-            self._ring[-1] = Refused(last, 0, type(error).__name__)
+            self._ring[-1] = RefusalRecord(None, last.ppid, type(error).__name__)
+        elif refused and not isinstance(last, tuple | RefusalRecord):
+            self._ring[-1] = RefusalRecord(last, 0, type(error).__name__)
 
     def transcript(self) -> str:
         """Return the recorded stimuli as a transcript, oldest first. Refused stimuli appear as comments."""
@@ -106,13 +106,13 @@ class _Writer:
         self._next_pid = 0
 
     # --- processes that existed before the first record ---
-    def before(self, records: list[Stimulus | Spawned | Refused]) -> Iterator[str]:
+    def before(self, records: list[Stimulus | SpawnRecord | RefusalRecord]) -> Iterator[str]:
         """Yield the commands that recreate the processes spawned before the first record."""
         spawned = {record[0] for record in records if isinstance(record, tuple)}
         older: dict[Entry, None] = {}
         first: dict[Entry, type] = {}  # the first report of the executor on each process
         for item in records:
-            for entry in _named(item):
+            for entry in _referenced_entries(item):
                 above: Entry | None = entry
                 while above is not None and above.pid != INIT_PID and above not in older:
                     if above not in spawned:
@@ -126,7 +126,7 @@ class _Writer:
         gone = [entry for entry in ordered if entry.state == EXITED and entry not in first]
         for entry in gone:
             yield from self._spawn(entry, "")
-            yield f"stopped {entry.pid} {_words(entry.reason)}"
+            yield f"stopped {entry.pid} {_format_reason(entry.reason)}"
             yield f"released {entry.pid}"
         ordered = [entry for entry in ordered if entry not in gone]
         for entry in ordered:
@@ -143,10 +143,10 @@ class _Writer:
                     yield f"link {entry.pid} {other.pid}"
         for entry in ordered:
             if first.get(entry) is Released:
-                yield f"stopped {entry.pid} {_words(entry.reason)}"
+                yield f"stopped {entry.pid} {_format_reason(entry.reason)}"
 
     # --- records ---
-    def lines(self, record: Stimulus | Spawned | Refused) -> Iterator[str]:
+    def lines(self, record: Stimulus | SpawnRecord | RefusalRecord) -> Iterator[str]:
         """Write one record."""
         if isinstance(record, tuple):
             entry, by, link_to, monitors = record
@@ -154,7 +154,7 @@ class _Writer:
             if monitors:
                 options += f" monitor={','.join(map(self._token, monitors))}"
             yield from self._spawn(entry, options)
-        elif type(record) is Refused:
+        elif type(record) is RefusalRecord:
             what = f"spawn {record.ppid}" if record.stimulus is None else self._line(record.stimulus)
             yield f"# refused ({record.error}): {what}"
         else:
@@ -178,11 +178,11 @@ class _Writer:
             if hasattr(stimulus, name):
                 words.append(self._name(getattr(stimulus, name)))
         if hasattr(stimulus, "peer"):
-            words.append(_word(stimulus.peer))
+            words.append(_as_word(stimulus.peer))
         if hasattr(stimulus, "token"):
             words.append(self._token(stimulus.token))
         if hasattr(stimulus, "reason"):
-            words.append(_words(stimulus.reason))
+            words.append(_format_reason(stimulus.reason))
         if kind is Pause and stimulus.force:
             words.append("force")
         if kind is HandlerRegistered and not stimulus.present:
@@ -201,9 +201,9 @@ class _Writer:
         return self._tokens.setdefault(token, f"t{len(self._tokens) + 1}")
 
 
-def _named(record: Any) -> Iterator[Entry]:
+def _referenced_entries(record: Any) -> Iterator[Entry]:
     """Yield all processes that a record refers to."""
-    if type(record) is Refused:
+    if type(record) is RefusalRecord:
         record = record.stimulus
     if isinstance(record, tuple):
         named = record[:3]
@@ -212,13 +212,13 @@ def _named(record: Any) -> Iterator[Entry]:
     yield from (entry for entry in named if entry is not None)
 
 
-def _word(text: object) -> str:
+def _as_word(text: object) -> str:
     """Return `text` as one word that the transcript parser cannot mistake for an option, comment or pid."""
     word = re.sub(r"[\s=#]+", "_", str(text)) or "_"
     return f"_{word}" if word.isdigit() and not isinstance(text, int) else word
 
 
-def _words(reason: ExitReason | None) -> str:
+def _format_reason(reason: ExitReason | None) -> str:
     """Format an exit reason for a transcript."""
     match reason:
         case Exited(code):
@@ -226,13 +226,13 @@ def _words(reason: ExitReason | None) -> str:
         case Killed(int(by)):
             return f"killed {by}"
         case Limit(which, used, allowed):
-            return f"limit {_word(which)}" + ("" if None in (used, allowed) else f" {used} {allowed}")
+            return f"limit {_as_word(which)}" + ("" if None in (used, allowed) else f" {used} {allowed}")
         case Trapped(message):
-            return "trapped " + " ".join(_word(word) for word in message.split()[:20])
+            return "trapped " + " ".join(_as_word(word) for word in message.split()[:20])
         case NodeLost(node):
-            return f"node-lost {_word(node)}"
+            return f"node-lost {_as_word(node)}"
         case Linked(origin, via, lost):
-            return f"linked {_word(origin)} {_word(via)}" + (" lost" if lost else "")
+            return f"linked {_as_word(origin)} {_as_word(via)}" + (" lost" if lost else "")
         case None:
             return ""
     return reason.kind

@@ -22,7 +22,7 @@ __all__ = [
     "ALIVE",
     "ENDING",
     "EXITED",
-    "NEXT",
+    "NEXT_STATES",
     "PAUSED",
     "STARTING",
     "TRANSITIONS",
@@ -63,21 +63,21 @@ class Transition(NamedTuple):
     cause: str
 
 
-_ENDS: Final = "killed, limit, link, parent's end, shutdown"
+_EXTERNAL_EXIT_CAUSES: Final = "killed, limit, link, parent's end, shutdown"
 
 TRANSITIONS: Final[tuple[Transition, ...]] = (
     Transition(None, STARTING, "spawn"),
     Transition(STARTING, ALIVE, "started"),
     Transition(STARTING, PAUSED, "started, after pause"),
-    Transition(STARTING, ENDING, f"did not start, {_ENDS}"),
+    Transition(STARTING, ENDING, f"did not start, {_EXTERNAL_EXIT_CAUSES}"),
     Transition(ALIVE, PAUSED, "pause"),
     Transition(PAUSED, ALIVE, "resume"),
-    Transition(ALIVE, ENDING, f"exit, trap, {_ENDS}"),
-    Transition(PAUSED, ENDING, f"exit, trap, {_ENDS}"),
+    Transition(ALIVE, ENDING, f"exit, trap, {_EXTERNAL_EXIT_CAUSES}"),
+    Transition(PAUSED, ENDING, f"exit, trap, {_EXTERNAL_EXIT_CAUSES}"),
     Transition(ENDING, EXITED, "stopped and released"),
 )
 
-NEXT: Final[Mapping[Lifecycle, frozenset[Lifecycle]]] = {
+NEXT_STATES: Final[Mapping[Lifecycle, frozenset[Lifecycle]]] = {
     state: frozenset(way.target for way in TRANSITIONS if way.source == state)
     for state in get_args(Lifecycle)
 }

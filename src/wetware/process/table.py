@@ -29,13 +29,13 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import ClosedError, InternalError, WetwareError
 from wetware.process.ending import begin_end, end
 from wetware.process.entry import FIRST_PID, INIT_PID, MAX_PID, Entry, takes_effect
-from wetware.process.errors import EndingError, illegal, limit_reached, no_init
+from wetware.process.errors import EndingError, illegal_stimulus_error, init_error, limit_reached
 from wetware.process.instructions import Instruction, Release, Start
 from wetware.process.links import Links
-from wetware.process.owner import OWNED
+from wetware.process.owner import ACCOUNT_PROCESSES
 from wetware.process.pause import pause, register_handler, resume, start
 from wetware.process.reasons import Killed, Shutdown
-from wetware.process.recorder import RECORDED, Recorder
+from wetware.process.recorder import DEFAULT_HISTORY_LENGTH, Recorder
 from wetware.process.states import ALIVE, ENDING, EXITED, STARTING
 from wetware.process.stimuli import (
     CancelMonitor,
@@ -69,7 +69,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ProcessTable"]
 
-_NOTHING: Final[tuple[Instruction, ...]] = ()
+_NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
 
 class ProcessTable:
@@ -99,7 +99,7 @@ class ProcessTable:
         max_links: int = 1_024,
         max_monitors: int = 1_024,
         max_waits: int = 1_024,
-        recorded: int = RECORDED,
+        recorded: int = DEFAULT_HISTORY_LENGTH,
     ) -> None:
         self.max_processes = max_processes
         self.max_children = max_children
@@ -217,7 +217,7 @@ class ProcessTable:
             raise EndingError(f"process {parent.pid} {ended}; choose another parent")
         if link_to is not None:
             if link_to is self.init:
-                raise no_init("linked")
+                raise init_error("linked")
             if not link_to.live:
                 raise EndingError(f"cannot link to process {link_to.pid}: it is ending")
             self.links.check_limit(link_to)
@@ -230,7 +230,9 @@ class ProcessTable:
         if owner is not None and owner.max_processes is not None:
             owned = len(owner.entries)
             if owned >= owner.max_processes:
-                raise limit_reached(OWNED, owned, owner.max_processes, f"the account {owner.name}")
+                raise limit_reached(
+                    ACCOUNT_PROCESSES, owned, owner.max_processes, f"the account {owner.name}"
+                )
         for budget in self._budgets(parent, stimulus):
             budget.check_process()
         if stimulus.monitors and len(dict.fromkeys(stimulus.monitors)) > self.watchers.max_monitors:
@@ -297,16 +299,16 @@ class ProcessTable:
         if entry.state == STARTING:
             return start(entry)
         if entry.state == ENDING and entry.reason is None:
-            return _NOTHING  # the `Started` report raced with our `Stop`
-        raise illegal(stimulus, entry)
+            return _NO_INSTRUCTIONS  # the `Started` report raced with our `Stop`
+        raise illegal_stimulus_error(stimulus, entry)
 
     # --- ends -------------------------------------------------------------------------------------------
 
     def _kill(self, stimulus: Kill) -> Sequence[Instruction]:
         if not takes_effect(stimulus.by):
-            return _NOTHING
+            return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise no_init("killed")
+            raise init_error("killed")
         out: list[Instruction] = []
         end(stimulus.entry, stimulus.reason, out)
         return out
@@ -322,7 +324,7 @@ class ProcessTable:
     def _stopped(self, stimulus: Stopped) -> Sequence[Instruction]:
         entry = stimulus.entry
         if entry.reason is not None or entry is self.init:
-            raise illegal(stimulus, entry)
+            raise illegal_stimulus_error(stimulus, entry)
         if entry.state == ENDING:
             entry.reason = entry.cause or stimulus.reason
         else:
@@ -334,7 +336,7 @@ class ProcessTable:
         entry = stimulus.entry
         reason, parent = entry.reason, entry.parent
         if reason is None or parent is None or parent.children is None:  # not stopped yet, or gone already
-            raise illegal(stimulus, entry)
+            raise illegal_stimulus_error(stimulus, entry)
         pid = entry.pid
         entry.enter(EXITED)
         entry.parent = None
@@ -365,16 +367,16 @@ class ProcessTable:
 
     def _pause(self, stimulus: Pause) -> Sequence[Instruction]:
         if not takes_effect(stimulus.by):
-            return _NOTHING
+            return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise no_init("paused")
+            raise init_error("paused")
         return pause(stimulus.entry, force=stimulus.force)
 
     def _resume(self, stimulus: Resume) -> Sequence[Instruction]:
         if not takes_effect(stimulus.by):
-            return _NOTHING
+            return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
-            raise no_init("resumed")
+            raise init_error("resumed")
         return resume(stimulus.entry)
 
     def _handler_registered(self, stimulus: HandlerRegistered) -> Sequence[Instruction]:

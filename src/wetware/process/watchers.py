@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.process.errors import illegal, limit_reached, no_init
+from wetware.process.errors import illegal_stimulus_error, init_error, limit_reached
 from wetware.process.instructions import AnswerWait, Instruction, NotifyMonitor
 from wetware.process.states import EXITED
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Watchers"]
 
-_NOTHING: Final[tuple[Instruction, ...]] = ()
+_NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
 
 class Watchers:
@@ -43,7 +43,7 @@ class Watchers:
         if entry.state == EXITED and entry.reason is not None:
             return (AnswerWait(token, entry.reason),)
         entry.waits = self._add(stimulus, entry.waits, "waits", self.max_waits)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     def monitor(self, stimulus: Monitor) -> Sequence[Instruction]:
         """Handle `Monitor`."""
@@ -51,17 +51,17 @@ class Watchers:
         if entry.state == EXITED and entry.reason is not None:
             return (NotifyMonitor(token, entry.reason),)
         entry.monitors = self._add(stimulus, entry.monitors, "monitors", self.max_monitors)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     def _add(
         self, stimulus: Wait | Monitor, held: dict[Hashable, None] | None, name: str, allowed: int
     ) -> dict[Hashable, None]:
         entry, token = stimulus.entry, stimulus.token
         if entry is self._init:
-            raise no_init("waited for" if name == "waits" else "monitored")
+            raise init_error("waited for" if name == "waits" else "monitored")
         tokens = held or {}
         if token in tokens:
-            raise illegal(stimulus, entry)
+            raise illegal_stimulus_error(stimulus, entry)
         if len(tokens) >= allowed:
             raise limit_reached(name, len(tokens), allowed, f"process {entry.pid}")
         tokens[token] = None
@@ -72,14 +72,14 @@ class Watchers:
         """Handle `CancelWait`."""
         if stimulus.entry.waits:
             stimulus.entry.waits.pop(stimulus.token, None)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     @staticmethod
     def cancel_monitor(stimulus: CancelMonitor) -> Sequence[Instruction]:
         """Handle `CancelMonitor`."""
         if stimulus.entry.monitors:
             stimulus.entry.monitors.pop(stimulus.token, None)
-        return _NOTHING
+        return _NO_INSTRUCTIONS
 
     @staticmethod
     def released(entry: Entry, out: list[Instruction]) -> None:

@@ -41,11 +41,11 @@ __all__ = [
 
 _OPEN, _COMMAND, _CLOSE = 1, 2, 3
 _MAX_NONCE_BYTES = 64
-_COMMAND_HEAD = struct.Struct("<BQQQ")
-_CLOSE_HEAD = struct.Struct("<BQ")
-_TABLE_HEAD = struct.Struct("<I")
-_SESSION_HEAD = struct.Struct("<QQI")
-_RESULT_HEAD = struct.Struct("<QBI")
+_COMMAND_HEADER = struct.Struct("<BQQQ")
+_CLOSE_HEADER = struct.Struct("<BQ")
+_TABLE_HEADER = struct.Struct("<I")
+_SESSION_HEADER = struct.Struct("<QQI")
+_RESULT_HEADER = struct.Struct("<QBI")
 
 
 class Verdict(enum.Enum):
@@ -125,21 +125,21 @@ class Sessions:
             data: the entry's data, from `open_session`, `ClientSession.encode` or `close_session`.
         """
         kind = data[0] if data else 0
-        if kind == _COMMAND and len(data) >= _COMMAND_HEAD.size:
+        if kind == _COMMAND and len(data) >= _COMMAND_HEADER.size:
             return self._decide_command(data)
         if kind == _OPEN and len(data) <= 1 + _MAX_NONCE_BYTES:
             self._table[index] = _Session()
             if len(self._table) > self._max_sessions:
                 del self._table[next(iter(self._table))]
             return Answer(Verdict.OPENED, index, 0, data[1:])
-        if kind == _CLOSE and len(data) == _CLOSE_HEAD.size:
-            _, session = _CLOSE_HEAD.unpack(data)
+        if kind == _CLOSE and len(data) == _CLOSE_HEADER.size:
+            _, session = _CLOSE_HEADER.unpack(data)
             self._table.pop(session, None)
             return Answer(Verdict.CLOSED, session)
         return Answer(Verdict.MALFORMED)
 
     def _decide_command(self, data: bytes) -> Execute | Answer:
-        _, number, sequence, done = _COMMAND_HEAD.unpack_from(data)
+        _, number, sequence, done = _COMMAND_HEADER.unpack_from(data)
         session = self._table.pop(number, None)
         if session is None:
             return Answer(Verdict.EXPIRED, number, sequence)
@@ -157,7 +157,7 @@ class Sessions:
         if len(session.results) >= self._max_results:
             return Answer(Verdict.REFUSED, number, sequence)
         # twice as fast as Execute()
-        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEAD.size :]))
+        return tuple.__new__(Execute, (number, sequence, data[_COMMAND_HEADER.size :]))
 
     def record(self, execute: Execute, result: bytes, *, ok: bool = True) -> Answer:
         """Record a command's outcome. Call this before the next `decide`.
@@ -174,11 +174,11 @@ class Sessions:
 
     def snapshot(self) -> bytes:
         """Serialize the table in order of use. The bytes are identical on replicas at the same index."""
-        parts = [_TABLE_HEAD.pack(len(self._table))]
+        parts = [_TABLE_HEADER.pack(len(self._table))]
         for number, session in self._table.items():
-            parts.append(_SESSION_HEAD.pack(number, session.done, len(session.results)))
+            parts.append(_SESSION_HEADER.pack(number, session.done, len(session.results)))
             for sequence, (ok, result) in sorted(session.results.items()):
-                parts += [_RESULT_HEAD.pack(sequence, ok, len(result)), result]
+                parts += [_RESULT_HEADER.pack(sequence, ok, len(result)), result]
         return b"".join(parts)
 
     def restore(self, data: bytes) -> None:
@@ -189,22 +189,20 @@ class Sessions:
         """
         table: dict[int, _Session] = {}
         try:
-            (count,) = _TABLE_HEAD.unpack_from(data)
-            at = _TABLE_HEAD.size
+            (count,) = _TABLE_HEADER.unpack_from(data)
+            at = _TABLE_HEADER.size
             for _ in range(count):
-                number, done, results = _SESSION_HEAD.unpack_from(data, at)
-                at += _SESSION_HEAD.size
+                number, done, results = _SESSION_HEADER.unpack_from(data, at)
+                at += _SESSION_HEADER.size
                 session = table[number] = _Session(done)
                 for _ in range(results):
-                    sequence, ok, length = _RESULT_HEAD.unpack_from(data, at)
-                    at += _RESULT_HEAD.size + length
+                    sequence, ok, length = _RESULT_HEADER.unpack_from(data, at)
+                    at += _RESULT_HEADER.size + length
                     session.results[sequence] = (bool(ok), data[at - length : at])
         except struct.error:
-            raise RemoteError("a snapshot's table of sessions ends too early: ask for another one") from None
+            raise RemoteError("the snapshot's session table is truncated: request a new snapshot") from None
         if at != len(data):
-            raise RemoteError(
-                "a snapshot's table of sessions has another length than it says: ask for another one"
-            )
+            raise RemoteError("the snapshot's session table has the wrong length: request a new snapshot")
         self._table = table
 
 
@@ -215,7 +213,7 @@ def open_session(nonce: bytes = b"") -> bytes:
         nonce: up to 64 bytes that are returned in the result, so that the proposer can recognise it.
     """
     if len(nonce) > _MAX_NONCE_BYTES:
-        raise LocalError(f"a nonce has at most {_MAX_NONCE_BYTES} bytes, not {len(nonce)}")
+        raise LocalError(f"the nonce is too long: {len(nonce)} bytes (maximum {_MAX_NONCE_BYTES})")
     return bytes([_OPEN]) + nonce
 
 
@@ -228,12 +226,12 @@ def encode_command(session: int, sequence: int, done: int, command: bytes) -> by
         done: acknowledges the results of all sequence numbers up to this one.
         command: the command for the state machine.
     """
-    return _COMMAND_HEAD.pack(_COMMAND, session, sequence, done) + command
+    return _COMMAND_HEADER.pack(_COMMAND, session, sequence, done) + command
 
 
 def close_session(session: int) -> bytes:
     """Encode an entry that closes a session."""
-    return _CLOSE_HEAD.pack(_CLOSE, session)
+    return _CLOSE_HEADER.pack(_CLOSE, session)
 
 
 class ClientSession:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 __all__ = ["closed", "closed_brand", "is_bound", "label"]
 
 MAX_DEPTH = 3
-FREE = frozenset({"parameter", "method_parameter"})
+UNBOUND_KINDS = frozenset({"parameter", "method_parameter"})
 
 
 def closed(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
@@ -51,13 +51,13 @@ def closed_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: 
         for scope, bindings in brand
     }
     inherited = {scope: bindings for scope, bindings in around if scope not in given}
-    scopes = surroundings(nodes, node_id)
+    scopes = enclosing_scopes(nodes, node_id)
     merged = {**inherited, **given}
     made = tuple((s, merged[s]) for s in sorted(merged) if scopes is None or s in scopes)
     return made if is_bound(made) else ()
 
 
-def surroundings(nodes: Mapping[int, Node], node_id: int) -> set[int] | None:
+def enclosing_scopes(nodes: Mapping[int, Node], node_id: int) -> set[int] | None:
     """Return the ids of a node and its enclosing scopes; None for a method's struct, which has no scope."""
     out = set()
     node = nodes.get(node_id)
@@ -71,7 +71,7 @@ def surroundings(nodes: Mapping[int, Node], node_id: int) -> set[int] | None:
 
 def is_bound(brand: Brand) -> bool:
     """Return whether any parameter is bound to a concrete type."""
-    return any(one is not None and one.kind not in FREE for _, bindings in brand for one in bindings)
+    return any(one is not None and one.kind not in UNBOUND_KINDS for _, bindings in brand for one in bindings)
 
 
 def depth(t: Type) -> int:
@@ -83,16 +83,16 @@ def depth(t: Type) -> int:
 
 def label(nodes: Mapping[int, Node], brand: Brand) -> str:
     """Return the class name suffix that represents a brand, such as `_of_Text`."""
-    parts = [word(nodes, one) for _, bindings in brand for one in bindings]
+    parts = [type_label(nodes, one) for _, bindings in brand for one in bindings]
     return "_of_" + "_".join(parts)
 
 
-def word(nodes: Mapping[int, Node], t: Type | None) -> str:
+def type_label(nodes: Mapping[int, Node], t: Type | None) -> str:
     """Return the word that represents a type in a class name."""
-    if t is None or t.kind in FREE:
+    if t is None or t.kind in UNBOUND_KINDS:
         return "Any"
     if t.kind == "list":
-        return "ListOf" + word(nodes, t.element)
+        return "ListOf" + type_label(nodes, t.element)
     if t.kind in ("struct", "interface", "enum"):
         name = nodes[t.type_id].name if t.type_id in nodes else "Unknown"
         return capital(name) + (label(nodes, t.brand) if t.brand else "")

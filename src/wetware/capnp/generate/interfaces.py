@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from wetware.capnp.generate.names import Names, method_name, old_name
 from wetware.capnp.generate.plan import STREAM_RESULT
 from wetware.capnp.generate.structs import StructWriter
-from wetware.capnp.generate.text import docstring, indent, joined
+from wetware.capnp.generate.text import docstring, indent, join_wrapped
 from wetware.capnp.schema.model import EnumNode, InterfaceNode, StructNode
 from wetware.capnp.wire.notation import camel
 
@@ -70,7 +70,7 @@ class InterfaceWriter:
         """Return the names of the types that are nested in any superclass of this interface."""
         return frozenset().union(*(self.nested_in(base) for base in self.ancestors(self.node)))
 
-    def excuse(self) -> str:
+    def ignore_comment(self) -> str:
         """Return a `type: ignore` comment if several superclasses have nested types of the same name."""
         names = [name for base in self.ancestors(self.node) for name in self.nested_in(base)]
         return (
@@ -96,7 +96,7 @@ class InterfaceWriter:
         """Return the class name of a superclass."""
         return self.plan.name(one.id, self.plan.close(one.id, one.brand, self.brand))
 
-    def hide(self, text: str) -> str:
+    def qualify_builtins(self, text: str) -> str:
         """Qualify the builtin type names in `text` that a method of this interface would shadow."""
         for _, _, name in self.methods:
             if name in BUILTINS:
@@ -117,18 +117,17 @@ class InterfaceWriter:
     def client(self) -> list[str]:
         """Return the source lines of the client class."""
         name = "" if self.name == self.node.name else f', name="{self.node.name}"'
-        out = [
-            f"class {self.name}({self.bases('', '_rt.Client')}, id={self.node.id:#x}{name}):{self.excuse()}"
-        ]
+        bases = self.bases("", "_rt.Client")
+        out = [f"class {self.name}({bases}, id={self.node.id:#x}{name}):{self.ignore_comment()}"]
         body = docstring(self.node.doc) if self.node.doc else []
         body += ["__slots__ = ()", *self.plan.alias_lines(self.nested, self.name, "Server")]
         for number, method, name in self.methods:
             streaming = method.results_id == STREAM_RESULT
-            gives = "_rt.Awaitable[None]" if streaming else f"{self.results_name(method)}_Promise"
+            return_type = "_rt.Awaitable[None]" if streaming else f"{self.results_name(method)}_Promise"
             spelled = "" if camel(name) == method.name else f', "{method.name}"'
             params = self.params(method)
             given = f", **params: _rt.Unpack[{params.name}_Fields]" if params.settable else ""
-            head = f"def {name}(self{given}) -> {gives}:"
+            head = f"def {name}(self{given}) -> {return_type}:"
             body += [f"@_rt.method({number}{spelled})"]
             # pyright treats a function whose body ends with `...` as a declaration
             body += [head, *indent([*docstring(method.doc), "..."])] if method.doc else [f"{head} ..."]
@@ -142,11 +141,11 @@ class InterfaceWriter:
         if second := self.second_names():
             body.append(f"_second_names = {second!r}")
         for _, method, name in self.methods:
-            given = [f"{one}: {self.hide(kind)}" for one, kind in self.arguments(method)]
+            given = [f"{one}: {self.qualify_builtins(kind)}" for one, kind in self.arguments(method)]
             head = f"async def {name}("
-            tail = f") -> {self.hide(self.gives(method))}: ..."
+            tail = f") -> {self.qualify_builtins(self.return_type(method))}: ..."
             body += ["@_rt.abstractmethod"]
-            body += joined(head, ["self", "*", *given, "context: _rt.CallContext"], tail, level=1)
+            body += join_wrapped(head, ["self", "*", *given, "context: _rt.CallContext"], tail, level=1)
         head = f"class {self.name}_Server({self.bases('_Server', '_rt.Server')}, client={self.name}):"
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
@@ -160,7 +159,7 @@ class InterfaceWriter:
                 out[name] = (self.old.get(name, ""), renamed)
         return out
 
-    def gives(self, method: Method) -> str:
+    def return_type(self, method: Method) -> str:
         """Return the annotation for the return value of a server method."""
         if method.results_id == STREAM_RESULT:
             return "None"

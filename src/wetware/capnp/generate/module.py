@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 __all__ = ["write_module"]
 
 
-HEAD = """
+HEADER = """
 # ruff: noqa
 # fmt: off
 # mypy: disable-error-code="empty-body"
@@ -46,14 +46,14 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
     units: dict[str, Unit] = {}
     for node in plan.order():
         write_node(plan, node, (), units)
-    ordered = in_order(units)
+    ordered = sort_bases_first(units)
     constants = [constant(plan, node) for node in plan.order() if isinstance(node, ConstNode)]
     out = docstring(
         f"Generated from {Path(file.filename).name} by "
         "`python -m wetware.capnp.generate`; do not edit."
         + (f"\n\n{plan.nodes[file.id].doc}" if plan.nodes[file.id].doc else "")
     )
-    out += [*HEAD.rstrip().split("\n"), "", f"_FILE_ID = {file.id:#x}"]
+    out += [*HEADER.rstrip().split("\n"), "", f"_FILE_ID = {file.id:#x}"]
     # Schema files may import each other cyclically, so only base classes are imported before the classes.
     modules = sorted(plan.imports.statements.items())
     early = [line for name, lines in modules if name in plan.base_modules for line in lines]
@@ -107,7 +107,7 @@ def write_node(plan: Plan, node: Node, brand: Brand, units: dict[str, Unit]) -> 
     units[plan.name(node.id, brand)] = own
 
 
-def in_order(units: Mapping[str, Unit]) -> list[Unit]:
+def sort_bases_first(units: Mapping[str, Unit]) -> list[Unit]:
     """Return the units in their original order, but with base classes before subclasses."""
     out: dict[str, Unit] = {}
 

@@ -26,33 +26,33 @@ __all__ = [
 ]
 
 # names used by struct classes: their attributes, the names that their bodies call, and other parameters
-FIELDS = frozenset({"self", "new", "read", "which", "property", "staticmethod", "context"})
-METHODS = frozenset({"released"})
+RESERVED_FIELD_NAMES = frozenset({"self", "new", "read", "which", "property", "staticmethod", "context"})
+RESERVED_METHOD_NAMES = frozenset({"released"})
 # names that always got an underscore in version 1
-OLD = FIELDS | {"classmethod", "released", "message"}
-BREAKS = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
+LEGACY_RESERVED_NAMES = RESERVED_FIELD_NAMES | {"classmethod", "released", "message"}
+WORD_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
 def snake(name: str) -> str:
     """Convert a name to snake case: `fooBar` becomes `foo_bar`."""
-    return BREAKS.sub("_", name).lower()
+    return WORD_BOUNDARY.sub("_", name).lower()
 
 
 def member_name(name: str) -> str:
     """Return the Python name of a field or a parameter."""
     made = snake(name)
-    return made + "_" if keyword.iskeyword(made) or made in FIELDS else made
+    return made + "_" if keyword.iskeyword(made) or made in RESERVED_FIELD_NAMES else made
 
 
 def method_name(name: str) -> str:
     """Return the Python name of a method."""
     made = snake(name)
-    return made + "_" if keyword.iskeyword(made) or made in METHODS else made
+    return made + "_" if keyword.iskeyword(made) or made in RESERVED_METHOD_NAMES else made
 
 
 def old_name(name: str) -> str:
     """Return the alias of a member that version 1 named with an underscore, or "" if it has none."""
-    return name + "_" if name in OLD else ""
+    return name + "_" if name in LEGACY_RESERVED_NAMES else ""
 
 
 def type_name(name: str) -> str:

@@ -50,7 +50,7 @@ SCALARS = {
     "float64": "float",
 }
 # the suffixes of the classes generated for a node
-DERIVED = ("Builder", "Fields", "Capabilities", "Pipeline", "Promise", "Server")
+CLASS_SUFFIXES = ("Builder", "Fields", "Capabilities", "Pipeline", "Promise", "Server")
 
 ANY = frozenset({"any_pointer", "any_struct", "any_list", "parameter", "method_parameter"})
 
@@ -200,7 +200,7 @@ class Plan:
     def take(self, node_id: int, name: str) -> None:
         """Assign a node's name, and reserve the names derived from it."""
         self.flat[node_id] = self.names.take(name)
-        for suffix in DERIVED:
+        for suffix in CLASS_SUFFIXES:
             self.names.take(f"{self.flat[node_id]}_{suffix}")
         self.assign_in(self.nodes[node_id], self.flat[node_id] + "_")
 
@@ -223,7 +223,7 @@ class Plan:
             return self.flat[node_id]
         made = self.owner(node_id)
         if made is None:
-            raise SchemaError(f"the compiled schema lacks node {node_id:#x}")
+            raise SchemaError(f"node {node_id:#x} is missing from the compiled schema")
         return made.flat[node_id]
 
     def owner(self, node_id: int) -> Plan | None:
@@ -251,7 +251,7 @@ class Plan:
             made = self.special.get((node_id, brand))
             if made is None:
                 made = self.names.take(self.short(node_id) + label(self.nodes, brand))
-                for suffix in DERIVED:
+                for suffix in CLASS_SUFFIXES:
                     self.names.take(f"{made}_{suffix}")
                 self.special[node_id, brand] = made
                 self.waiting.append((node_id, brand))
@@ -260,7 +260,7 @@ class Plan:
             return self.flat[node_id]
         other = self.owner(node_id)
         if other is None:
-            raise SchemaError(f"the compiled schema lacks node {node_id:#x}")
+            raise SchemaError(f"node {node_id:#x} is missing from the compiled schema")
         return f"{self.imports.name(other.file.id)}.{other.flat[node_id]}"
 
     def other(self, file_id: int) -> Plan:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from wetware.capnp.generate.brands import closed
 from wetware.capnp.generate.names import Names, member_name, old_name
 from wetware.capnp.generate.plan import ANY, SCALARS, literal
-from wetware.capnp.generate.text import docstring, indent, joined
+from wetware.capnp.generate.text import docstring, indent, join_wrapped
 from wetware.capnp.wire.notation import camel
 
 if TYPE_CHECKING:
@@ -92,7 +92,7 @@ class StructWriter:
         fields = [
             f'"{key}": "{self.accept(one)}"' for one in self.settable for key in (one.name, one.old) if key
         ]
-        return joined(f'{name} = _rt.TypedDict("{name}", {{', fields, "}, total=False)", level=1)
+        return join_wrapped(f'{name} = _rt.TypedDict("{name}", {{', fields, "}, total=False)", level=1)
 
     def reader(self) -> list[str]:
         """Return the source lines of the reader class."""
@@ -122,7 +122,9 @@ class StructWriter:
             (one for one in self.members if one.field.tag is not None), key=lambda m: m.field.tag or 0
         )
         names = [f'"{name}"' for name in (*(one.name for one in members), unknown)]
-        return joined("which: _rt.Which[_rt.Literal[", names, f"]] = _rt.at({self.node.tag_offset})", level=1)
+        return join_wrapped(
+            "which: _rt.Which[_rt.Literal[", names, f"]] = _rt.at({self.node.tag_offset})", level=1
+        )
 
     def field(self, one: Member) -> list[str]:
         """Return the source lines that declare a field, its legacy alias and its `has_` property."""

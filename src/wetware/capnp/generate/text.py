@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["docstring", "indent", "joined"]
+__all__ = ["docstring", "indent", "join_wrapped"]
 
-WIDTH = 110
+MAX_LINE_LENGTH = 110
 
 
 def indent(lines: Iterable[str], levels: int = 1) -> list[str]:
@@ -27,14 +27,14 @@ def docstring(doc: str) -> list[str]:
     return ['"""' + lines[0], *lines[1:], '"""']
 
 
-def joined(head: str, parts: list[str], tail: str, *, level: int = 0) -> list[str]:
+def join_wrapped(head: str, parts: list[str], tail: str, *, level: int = 0) -> list[str]:
     """Join parts with commas between `head` and `tail`, wrapping lines as needed."""
     one = head + ", ".join(parts) + tail
-    if len(one) + 4 * level <= WIDTH:
+    if len(one) + 4 * level <= MAX_LINE_LENGTH:
         return [one]
     rows: list[str] = []
     for part in parts:
-        if rows and len(rows[-1]) + len(part) + 4 * level + 2 <= WIDTH:
+        if rows and len(rows[-1]) + len(part) + 4 * level + 2 <= MAX_LINE_LENGTH:
             rows[-1] += f" {part},"
         else:
             rows.append(f"    {part},")

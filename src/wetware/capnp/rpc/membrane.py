@@ -110,7 +110,7 @@ def methods(kind: type[Client], *names: str) -> set[tuple[int, int]]:
     return {known[name] for name in names}
 
 
-class _Only:
+class _AllowList:
     """An allow list of methods. A membrane without an observer applies it without creating a `Crossing`."""
 
     __slots__ = ("allowed",)
@@ -129,7 +129,7 @@ def _not_permitted() -> FailedError:
 
 def only(methods: set[tuple[int, int]]) -> Check:
     """Return a check that allows these (interface id, method id) pairs inward, and every call outward."""
-    return _Only(methods)
+    return _AllowList(methods)
 
 
 class Membrane:
@@ -169,11 +169,11 @@ class Membrane:
         self._check = check
         self.patient = patient
         self._done = done
-        self._allowed = check.allowed if isinstance(check, _Only) and done is None else None
+        self._allowed = check.allowed if isinstance(check, _AllowList) and done is None else None
         self._wrappers: weakref.WeakValueDictionary[tuple[int, bool], _Wrapper] = (
             weakref.WeakValueDictionary()
         )
-        self.under_way: set[_Crossed | _Undecided] = set()
+        self.under_way: set[_ForwardedAnswer | _PendingCheckAnswer] = set()
         self.calls = 0
         self.deciding = Stopwatch()
         self.revoked: BaseException | None = None
@@ -250,7 +250,7 @@ class Membrane:
             if decided is not None:
                 if isinstance(decided, Answer):
                     return decided
-                return _Undecided(self, crossing, decided, cap, hints)
+                return _PendingCheckAnswer(self, crossing, decided, cap, hints)
         return self.passed(crossing, cap, interface_id, method_id, content, hints, inward)
 
     def passed(
@@ -267,7 +267,7 @@ class Membrane:
         if content.caps:
             content = self.cross_all(content, inward=not inward)
         inner = cap.send(interface_id, method_id, content, hints)
-        answer = _Crossed(self, crossing, inner, inward)
+        answer = _ForwardedAnswer(self, crossing, inner, inward)
         self.under_way.add(answer)
         if inner.__class__ is LocalCall:
             inner._listeners = [answer.arrived]  # noqa: SLF001 - as `listen` does for a call just made
@@ -380,10 +380,10 @@ class _Wrapper(Cap):
         self.inner.unwatch(what)
 
 
-class _Crossed(Answer):
+class _ForwardedAnswer(Answer):
     """The answer to a call that was forwarded through the membrane."""
 
-    __slots__ = ("_crossing", "_inward", "_membrane", "_within")
+    __slots__ = ("_crossing", "_forwarded_answer", "_inward", "_membrane")
 
     def __init__(self, membrane: Membrane, crossing: Crossing | None, within: Answer, inward: bool) -> None:
         # the base initializer, inlined for speed
@@ -392,11 +392,11 @@ class _Crossed(Answer):
         self._membrane = membrane
         self._crossing = crossing
         self._inward = inward
-        self._within: Answer | None = within
+        self._forwarded_answer: Answer | None = within
 
     def arrived(self, answer: hooks.Answer) -> None:
         """Settle with the outcome of the forwarded call."""
-        within = self._within
+        within = self._forwarded_answer
         if self.done or within is None:
             return
         membrane = self._membrane
@@ -411,7 +411,7 @@ class _Crossed(Answer):
 
     def cut(self, error: BaseException) -> None:
         """Fail and cancel the call, because the membrane was revoked."""
-        inner, self._within = self._within, None
+        inner, self._forwarded_answer = self._forwarded_answer, None
         self._membrane.under_way.discard(self)
         self.settle(None, error)
         if self._crossing is not None:
@@ -420,27 +420,27 @@ class _Crossed(Answer):
             inner.cancel()
 
     def _create_pipe(self, path: Path) -> Cap:
-        inner = self._within
+        inner = self._forwarded_answer
         if inner is None:
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
         return self._membrane.cross(inner.pipe(path).resolved(), inward=self._inward)
 
     def pipeline(self, path: Path) -> Cap:
-        inner = self._within
+        inner = self._forwarded_answer
         if inner is None:
             return BrokenCap(self.failure or CallCancelledError("the call was cancelled"))
         return self._membrane.cross(inner.pipeline(path).resolved(), inward=self._inward)
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
-        if self._within is not None:
-            self._within.cancel(after_delivery=after_delivery)
+        if self._forwarded_answer is not None:
+            self._forwarded_answer.cancel(after_delivery=after_delivery)
         return None
 
 
-class _Undecided(QueuedAnswer):
+class _PendingCheckAnswer(QueuedAnswer):
     """The answer to a call whose check is still being awaited."""
 
-    __slots__ = ("_cap", "_crossing", "_deciding", "_hints", "_membrane")
+    __slots__ = ("_cap", "_check_task", "_crossing", "_hints", "_membrane")
 
     def __init__(
         self,
@@ -457,8 +457,8 @@ class _Undecided(QueuedAnswer):
         self._hints = hints
         membrane.under_way.add(self)
         membrane.deciding.start()
-        self._deciding = asyncio.ensure_future(decision)
-        self._deciding.add_done_callback(self._decided)
+        self._check_task = asyncio.ensure_future(decision)
+        self._check_task.add_done_callback(self._decided)
 
     def _decided(self, deciding: asyncio.Future[Content | None]) -> None:
         membrane, crossing = self._membrane, self._crossing
@@ -492,9 +492,9 @@ class _Undecided(QueuedAnswer):
         """Fail the call and cancel its check, because the membrane was revoked."""
         self._membrane.under_way.discard(self)
         self.settle(None, error)
-        self._deciding.cancel()
+        self._check_task.cancel()
 
     def _abandon(self) -> Answer | None:
         if self._inner is None:
-            self._deciding.cancel()
+            self._check_task.cancel()
         return super()._abandon()

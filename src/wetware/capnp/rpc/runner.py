@@ -85,12 +85,12 @@ class Runner:
     def current() -> Runner:
         """Return the runner of the running loop."""
         loop = asyncio.get_running_loop()
-        runner = _last[0]
+        runner = _cached_runner[0]
         if runner is None or runner.loop is not loop:
             runner = _runners.get(id(loop))
             if runner is None or runner.loop is not loop:
                 runner = _runners[id(loop)] = Runner(loop)
-            _last[0] = runner
+            _cached_runner[0] = runner
         return runner
 
     @property
@@ -130,7 +130,7 @@ class Runner:
         server = cap.server
         method = server.METHODS.get((call.interface_id, call.method_id))
         if method is None:
-            call.finish(None, _unknown(server, call))
+            call.finish(None, _unknown_method_error(server, call))
             return
         handler: Coroutine[Any, Any, Any] = method[1](server, params.reader(), call)
         call.params = None
@@ -184,11 +184,11 @@ class Runner:
             self.failures.tell(f"{type(server).__qualname__}.released", error)
 
 
-_last: list[Runner | None] = [None]
+_cached_runner: list[Runner | None] = [None]
 _runners: weakref.WeakValueDictionary[int, Runner] = weakref.WeakValueDictionary()
 
 
-def _unknown(server: Any, call: LocalCall) -> UnimplementedError:
+def _unknown_method_error(server: Any, call: LocalCall) -> UnimplementedError:
     methods = server.METHODS
     if any(interface == call.interface_id for interface, _ in methods):
         return UnimplementedError(f"the interface has no method {call.method_id}")
@@ -197,7 +197,7 @@ def _unknown(server: Any, call: LocalCall) -> UnimplementedError:
 
 def hook_for(server: hooks.ServerBase) -> LocalCap:
     """Return the capability of a local object; the same one for as long as it is referenced."""
-    runner = _last[0]
+    runner = _cached_runner[0]
     if runner is None or not runner.is_here:
         runner = Runner.current()
     known = getattr(server, "_wetware_cap", None)
@@ -216,7 +216,7 @@ def server_of(hook: hooks.Hook | None) -> Any:
 
 def _write_before_waiting(_answer: hooks.Answer) -> None:
     """Flush a call before its task suspends, unless other writes could be batched with it."""
-    runner = _last[0]
+    runner = _cached_runner[0]
     if runner is not None and runner._ident == threading.get_ident():  # noqa: SLF001 - of this file
         runner.turns.flush_if_idle()
 

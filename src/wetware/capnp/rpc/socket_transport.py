@@ -51,14 +51,14 @@ class SocketTransport:
         self._get_buffer: Any = None
         self._buffer_updated: Any = None
         self._reading = False
-        self._early: bytes | None = None
+        self._initial_bytes: bytes | None = None
         self._waiting: deque[memoryview] = deque()
         self._size = 0
         self._high, self._low = _HIGH_WATER_BYTES, _HIGH_WATER_BYTES // 4
         self._full = False
         self._closing = False
         self._lost = False
-        self._ends = False
+        self._eof_requested = False
 
     # --- the interface of asyncio's transports
     def get_extra_info(self, name: str, default: Any = None) -> Any:
@@ -70,16 +70,16 @@ class SocketTransport:
         self._protocol = protocol
         self._get_buffer = protocol.get_buffer
         self._buffer_updated = protocol.buffer_updated
-        if self._early is not None:
+        if self._initial_bytes is not None:
             self._loop.call_soon(self._start_reading)
 
     def hand_on(self, received: bytes) -> None:
         """Pause reading until a new protocol is set, and then deliver `received` to that protocol first."""
         self.pause_reading()
-        self._early = received
+        self._initial_bytes = received
 
     def _start_reading(self) -> None:
-        early, self._early = self._early, None
+        early, self._initial_bytes = self._initial_bytes, None
         try:
             while early and not self._lost:
                 room = self._get_buffer(-1)
@@ -107,7 +107,7 @@ class SocketTransport:
 
     def resume_reading(self) -> None:
         """Resume reading from the socket."""
-        if not (self._reading or self._closing) and self._early is None:
+        if not (self._reading or self._closing) and self._initial_bytes is None:
             self._reading = True
             self._loop.add_reader(self._descriptor, self._readable)
 
@@ -156,7 +156,7 @@ class SocketTransport:
     # --- writing
     def write(self, data: Any) -> None:
         """Send bytes, and buffer those that the kernel does not accept."""
-        if self._closing or self._ends:
+        if self._closing or self._eof_requested:
             return
         sent = 0
         if not self._waiting:
@@ -202,8 +202,8 @@ class SocketTransport:
             self._loop.remove_writer(self._descriptor)
             if self._closing:
                 self._end(None)
-            elif self._ends:
-                self._shut()
+            elif self._eof_requested:
+                self._shutdown_write()
 
     def _notify_protocol(self, what: Any) -> None:
         try:
@@ -214,12 +214,12 @@ class SocketTransport:
     # --- closing
     def write_eof(self) -> None:
         """Close the write side once the buffer is flushed. Reading continues."""
-        if not (self._ends or self._closing):
-            self._ends = True
+        if not (self._eof_requested or self._closing):
+            self._eof_requested = True
             if not self._waiting:
-                self._shut()
+                self._shutdown_write()
 
-    def _shut(self) -> None:
+    def _shutdown_write(self) -> None:
         with suppress(OSError):  # the peer has disconnected
             self._sock.shutdown(socket.SHUT_WR)
 

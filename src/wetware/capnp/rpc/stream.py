@@ -126,10 +126,10 @@ async def drained(client: Client) -> None:
     hook = client._hook  # noqa: SLF001 - the seam between clients and their hooks
     flow = _flows.get(hook) if hook is not None else None
     if flow is not None:
-        await _Drained(flow)
+        await _DrainWaiter(flow)
 
 
-class _Drained(Awaitable[None]):
+class _DrainWaiter(Awaitable[None]):
     __slots__ = ("_flow",)
 
     def __init__(self, flow: _Flow) -> None:

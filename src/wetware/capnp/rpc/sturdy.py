@@ -34,11 +34,11 @@ if TYPE_CHECKING:
 
 __all__ = ["Sealer", "SturdyRef", "SturdyRefs"]
 
-_NONCE: Final = 16
-_TAG: Final = 32
-_HEAD: Final = Struct("<Bd")
-_NAMED: Final = 0
-_LIVE: Final = 1
+_NONCE_BYTES: Final = 16
+_TAG_BYTES: Final = 32
+_HEADER: Final = Struct("<Bd")
+_KIND_NAMED: Final = 0
+_KIND_LIVE: Final = 1
 
 
 class SturdyRef:
@@ -96,22 +96,22 @@ class Sealer:
     def seal(self, text: bytes) -> bytes:
         """Return a new, randomized token that contains `text`."""
         seal, tag = self._keys[0]
-        nonce = secrets.token_bytes(_NONCE)
-        body = nonce + _mask(seal, nonce, text)
+        nonce = secrets.token_bytes(_NONCE_BYTES)
+        body = nonce + _xor_keystream(seal, nonce, text)
         return body + hmac.digest(tag, body, "sha256")
 
     def open(self, token: bytes) -> bytes | None:
         """Return the content of a token, or None if it was not sealed with one of these keys."""
-        if len(token) < _NONCE + _TAG:
+        if len(token) < _NONCE_BYTES + _TAG_BYTES:
             return None
-        body, given = token[:-_TAG], token[-_TAG:]
+        body, given = token[:-_TAG_BYTES], token[-_TAG_BYTES:]
         for seal, tag in self._keys:
             if hmac.compare_digest(hmac.digest(tag, body, "sha256"), given):
-                return _mask(seal, body[:_NONCE], body[_NONCE:])
+                return _xor_keystream(seal, body[:_NONCE_BYTES], body[_NONCE_BYTES:])
         return None
 
 
-def _mask(key: bytes, nonce: bytes, text: bytes) -> bytes:
+def _xor_keystream(key: bytes, nonce: bytes, text: bytes) -> bytes:
     stream = b"".join(
         hmac.digest(key, nonce + block.to_bytes(4, "little"), "sha256")
         for block in range((len(text) + 31) // 32)
@@ -152,7 +152,7 @@ class SturdyRefs:
             name: the object's local identifier, which the token does not reveal.
             expires: the expiry time in seconds, on the clock that `now` is read from.
         """
-        return self._seal(_NAMED, name, expires)
+        return self._seal(_KIND_NAMED, name, expires)
 
     def save_live(
         self, capability: Client | hooks.ServerBase | hooks.Hook, *, expires: float | None = None
@@ -174,7 +174,7 @@ class SturdyRefs:
             raise LocalError("a null capability cannot be saved")
         name = secrets.token_bytes(16)
         self._live[name] = hook
-        return self._seal(_LIVE, name, expires)
+        return self._seal(_KIND_LIVE, name, expires)
 
     def restore(self, ref: SturdyRef, *, now: float | None = None) -> hooks.Hook:
         """Return the capability of a token.
@@ -184,23 +184,23 @@ class SturdyRefs:
         """
         kind, name, expires = self._open(ref)
         if kind is None or (expires and (now is None or now >= expires)):
-            raise _refused()
+            raise _invalid_token_error()
         if self._digest(ref) in self.revoked:
-            raise _refused()
-        if kind == _LIVE:
+            raise _invalid_token_error()
+        if kind == _KIND_LIVE:
             hook = self._live.get(name)
         else:
             hook = hook_of(self._restore(name)) if self._restore is not None else None
         if hook is None:
-            raise _refused()
+            raise _invalid_token_error()
         return hook
 
     def revoke(self, ref: SturdyRef) -> None:
         """Reject this token from now on, and release its capability if it was saved live."""
         kind, name, _ = self._open(ref)
-        if kind == _LIVE:
+        if kind == _KIND_LIVE:
             self._live.pop(name, None)
-        elif kind == _NAMED:
+        elif kind == _KIND_NAMED:
             if len(self.revoked) >= self._limit:
                 raise LimitError(
                     "too many tokens are revoked; change the key instead", limit="limit", allowed=self._limit
@@ -208,19 +208,19 @@ class SturdyRefs:
             self.revoked.add(self._digest(ref))
 
     def _seal(self, kind: int, name: bytes, expires: float | None) -> SturdyRef:
-        return SturdyRef(self._sealer.seal(_HEAD.pack(kind, expires or 0.0) + name))
+        return SturdyRef(self._sealer.seal(_HEADER.pack(kind, expires or 0.0) + name))
 
     def _open(self, ref: SturdyRef) -> tuple[int | None, bytes, float]:
         text = self._sealer.open(ref.reveal())
-        if text is None or len(text) < _HEAD.size:
+        if text is None or len(text) < _HEADER.size:
             return None, b"", 0.0
-        kind, expires = _HEAD.unpack_from(text)
-        return kind, text[_HEAD.size :], expires
+        kind, expires = _HEADER.unpack_from(text)
+        return kind, text[_HEADER.size :], expires
 
     @staticmethod
     def _digest(ref: SturdyRef) -> bytes:
         return hashlib.sha256(ref.reveal()).digest()
 
 
-def _refused() -> FailedError:
+def _invalid_token_error() -> FailedError:
     return FailedError("invalid sturdy reference: it was revoked, has expired, or was never issued")

@@ -248,10 +248,10 @@ class StreamLink(Link):
         self._made = made
         self._reading = True
         self._direct = False
-        self._heard = True
+        self._received_since_check = True
         self.silent = 0.0
-        self._stuck = 0.0
-        self._slow = 0.0
+        self._write_stall_seconds = 0.0
+        self._partial_message_seconds = 0.0
         self._written = 0
         self._bytes_written = 0
         self._messages = 0
@@ -300,7 +300,7 @@ class StreamLink(Link):
 
     def buffer_updated(self, nbytes: int) -> None:
         """Handle bytes that were read into the buffer."""
-        self._heard = True
+        self._received_since_check = True
         self.runner.turns.begin_read()
         if self._direct:
             self._take(self.peer.filled, nbytes)
@@ -421,24 +421,28 @@ class StreamLink(Link):
             return
         waiting = transport.get_write_buffer_size()
         gone = self._written - waiting
-        self._stuck = self._stuck + tick if waiting and gone == self._bytes_written else 0.0
+        self._write_stall_seconds = (
+            self._write_stall_seconds + tick if waiting and gone == self._bytes_written else 0.0
+        )
         self._bytes_written = gone
-        if self._heard or not self._reading or peer.held:
+        if self._received_since_check or not self._reading or peer.held:
             self.silent = 0.0
-            self._heard = False
+            self._received_since_check = False
         else:
             before = self.silent
             self.silent = before + tick
             if before < options.keep_alive <= self.silent:
                 peer.encoder.ping()
         partial = peer.partial
-        self._slow = self._slow + tick if partial and peer.messages_in == self._messages else 0.0
+        self._partial_message_seconds = (
+            self._partial_message_seconds + tick if partial and peer.messages_in == self._messages else 0.0
+        )
         self._messages = peer.messages_in
-        if self._stuck >= options.patience:
+        if self._write_stall_seconds >= options.patience:
             self.kill("timed out: the peer is not reading")
         elif self.silent >= options.keep_alive + options.patience:
             self.kill("the peer does not answer")
-        elif self._slow >= options.message_deadline:
+        elif self._partial_message_seconds >= options.message_deadline:
             self.kill("timed out: the peer did not complete its message")
         else:
             self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)

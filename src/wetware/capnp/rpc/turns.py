@@ -31,7 +31,7 @@ _MAX_CALLBACKS_PER_READ: Final = 16
 """The maximum number of callbacks run after one read, so that a chain of them cannot starve the loop."""
 
 
-class _Writing(Protocol):
+class _Flushable(Protocol):
     """A connection with something to write."""
 
     def flush_turn(self) -> None:
@@ -50,13 +50,13 @@ class Turns:
         last: whether the loop has nothing else to run in this iteration; set before a read (rule 2).
     """
 
-    __slots__ = ("_agenda", "_callbacks", "_flush_due", "_loop", "_writing", "last", "reading")
+    __slots__ = ("_agenda", "_callbacks", "_flush_due", "_loop", "_pending_writers", "last", "reading")
 
     def __init__(self, loop: asyncio.AbstractEventLoop, agenda: Agenda) -> None:
         self._loop = loop
         self._agenda = agenda
         self._callbacks = TurnCallbacks(loop, "unexpected error while processing a message")
-        self._writing: list[_Writing] = []
+        self._pending_writers: list[_Flushable] = []
         self._flush_due = False
         self.reading = False
         self.last = False
@@ -96,9 +96,9 @@ class Turns:
             self.reading = False
             callbacks.hand_back()
 
-    def write_soon(self, connection: _Writing) -> None:
+    def write_soon(self, connection: _Flushable) -> None:
         """Schedule a write of a connection; called once before each flush."""
-        self._writing.append(connection)
+        self._pending_writers.append(connection)
         if not self._flush_due:
             self._flush_due = True
             self.soon(self._flush_due_now)
@@ -111,7 +111,7 @@ class Turns:
         """Write all pending output now."""
         if not self._agenda.busy:
             self._agenda.run()  # capabilities that this turn's tasks dropped are released in the same write
-        writing, self._writing = self._writing, []
+        writing, self._pending_writers = self._pending_writers, []
         for connection in writing:
             self._callbacks.call(connection.flush_turn)
 
@@ -119,7 +119,7 @@ class Turns:
         """Flush if the loop has nothing else to run."""
         ready = self._callbacks.ready
         if (
-            self._writing
+            self._pending_writers
             and ready is not None
             and len(ready) == 1
             and not (self.reading or self._agenda.busy)

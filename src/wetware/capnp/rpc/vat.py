@@ -79,9 +79,9 @@ class Connection:
     def __init__(self, vat: Vat, offer: Offer, make: Callable[[Callable[[], Cap | None]], Link]) -> None:
         self.vat = vat
         self._offer = offer
-        self.link = make(self._offered)
+        self.link = make(self._bootstrap_capability)
 
-    def _offered(self) -> Cap | None:
+    def _bootstrap_capability(self) -> Cap | None:
         offer = self._offer
         if callable(offer) and not isinstance(offer, Client | ServerBase | Hook):
             offer = offer(self)
@@ -310,7 +310,7 @@ class Vat:
 
     # --- listeners
 
-    async def _listening(self, opening: Callable[[Callable[[], StreamProtocol]], Any]) -> Listener:
+    async def _start_listener(self, opening: Callable[[Callable[[], StreamProtocol]], Any]) -> Listener:
         if self._closed:
             raise ClosedError("the vat is closed")
         runner = Runner.current()
@@ -330,7 +330,7 @@ class Vat:
         """Listen on TCP; port 0 chooses a free one."""
         loop = asyncio.get_running_loop()
         handshake = 10.0 if tls is not None else None
-        return await self._listening(
+        return await self._start_listener(
             lambda make: loop.create_server(make, host, port, ssl=tls, ssl_handshake_timeout=handshake)
         )
 
@@ -338,7 +338,7 @@ class Vat:
         """Listen on a Unix socket, which is created at `path`."""
         loop = asyncio.get_running_loop()
         handshake = 10.0 if tls is not None else None
-        return await self._listening(
+        return await self._start_listener(
             lambda make: loop.create_unix_server(make, path, ssl=tls, ssl_handshake_timeout=handshake)
         )
 

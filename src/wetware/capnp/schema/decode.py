@@ -47,7 +47,7 @@ STRUCTS: StructListType[StructReader, StructBuilder] = StructListType(StructRead
 Docs = tuple[str, tuple[str, ...]]
 NO_DOCS: Docs = ("", ())
 
-SIMPLE: tuple[Kind, ...] = (
+SIMPLE_KINDS: tuple[Kind, ...] = (
     "void",
     "bool",
     "int8",
@@ -63,7 +63,7 @@ SIMPLE: tuple[Kind, ...] = (
     "text",
     "data",
 )
-ANY: tuple[Kind, ...] = ("any_pointer", "any_struct", "any_list", "capability")
+ANY_POINTER_KINDS: tuple[Kind, ...] = ("any_pointer", "any_struct", "any_list", "capability")
 # the format and offset of a value's data, by tag
 SCALARS = {
     2: ("<b", 2),
@@ -78,7 +78,7 @@ SCALARS = {
     11: ("<d", 8),
     15: ("<H", 2),
 }
-VALUES = (*SIMPLE, "list", "enum", "struct", "interface", "any_pointer")
+VALUE_KINDS = (*SIMPLE_KINDS, "list", "enum", "struct", "interface", "any_pointer")
 
 
 def number(r: StructReader, offset: int, form: str = "<I") -> int:
@@ -121,8 +121,8 @@ def struct(r: StructReader, pointer: int) -> StructReader:
 def decode_type(r: StructReader) -> Type:
     """Decode a `Type`."""
     tag = u16(r, 0)
-    if tag < len(SIMPLE):
-        return Type(SIMPLE[tag])
+    if tag < len(SIMPLE_KINDS):
+        return Type(SIMPLE_KINDS[tag])
     match tag:
         case 14:
             return Type("list", element=decode_type(struct(r, 0)))
@@ -136,7 +136,7 @@ def decode_type(r: StructReader) -> Type:
             match u16(r, 8):
                 case 0:
                     kind = u16(r, 10)
-                    return Type(ANY[kind] if kind < len(ANY) else "any_pointer")
+                    return Type(ANY_POINTER_KINDS[kind] if kind < len(ANY_POINTER_KINDS) else "any_pointer")
                 case 1:
                     return Type("parameter", type_id=u64(r, 16), index=u16(r, 10))
                 case 2:
@@ -159,9 +159,9 @@ def decode_brand(r: StructReader) -> Brand:
 def decode_value(r: StructReader) -> Value:
     """Decode a `Value`."""
     tag = u16(r, 0)
-    if tag >= len(VALUES):
+    if tag >= len(VALUE_KINDS):
         raise SchemaError(f"the schema contains an unknown kind of value (tag {tag})")
-    kind = VALUES[tag]
+    kind = VALUE_KINDS[tag]
     if tag == 1:
         return Value(kind, bit(r, 16))
     if tag in SCALARS:

@@ -47,7 +47,7 @@ def canonical(value: StructReader) -> bytes:
     return bytes(memoryview(out.segment)[WORD:])
 
 
-def used(value: StructReader) -> tuple[int, int]:
+def truncated_sizes(value: StructReader) -> tuple[int, int]:
     """Return the bytes of data (whole words) and of pointers that a struct needs after truncation."""
     data = bytes(value._s[value._o : value._p]).rstrip(b"\0")
     pointers = bytes(value._s[value._p : value._e]).rstrip(b"\0")
@@ -56,7 +56,7 @@ def used(value: StructReader) -> tuple[int, int]:
 
 def put_struct(out: Arena, p: int, value: StructReader) -> None:
     """Write a struct and store it in the pointer at byte `p`."""
-    dw, pw = used(value)
+    dw, pw = truncated_sizes(value)
     s, o = place(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
     fill(out, s, o, dw, pw, value)
 
@@ -108,7 +108,7 @@ def put_list(out: Arena, p: int, m: MessageReader | Arena, found: Found, depth: 
 
     data = pointers = 0
     for e in places:
-        more, further = used(element(e))
+        more, further = truncated_sizes(element(e))
         data, pointers = max(data, more), max(pointers, further)
     size = n * (data + pointers)
     s, o = place(out, out.segment, p, WORD + size, 1, size & ~7 | 7)

@@ -31,10 +31,12 @@ M = TypeVar("M", bound=MessageReader)
 # incomplete messages below this size wait in a plain buffer
 LARGE_MESSAGE: Final = 16 << 10
 # the initial buffer size for a large message, doubled as it fills
-FIRST_ROOM: Final = 1 << 20
+INITIAL_BUFFER_BYTES: Final = 1 << 20
 
 
-def measure(data: Segment, at: int, end: int, limits: Limits) -> tuple[int, tuple[int, ...]] | None:
+def read_segment_table(
+    data: Segment, at: int, end: int, limits: Limits
+) -> tuple[int, tuple[int, ...]] | None:
     """Read the segment table at byte `at`.
 
     Returns:
@@ -70,7 +72,7 @@ def measure(data: Segment, at: int, end: int, limits: Limits) -> tuple[int, tupl
     return head, sizes
 
 
-def cut(data: Segment, at: int, sizes: tuple[int, ...]) -> list[Segment]:
+def slice_segments(data: Segment, at: int, sizes: tuple[int, ...]) -> list[Segment]:
     """Slice consecutive segments, starting at byte `at`."""
     segments: list[Segment] = []
     for size in sizes:
@@ -91,14 +93,14 @@ def read_message(
         MessageLimitError: the message is larger than `limits` allow.
     """
     view = data if data.__class__ is bytes and len(data) <= SMALL_MESSAGE else memoryview(data).toreadonly()
-    found = measure(view, 0, len(view), limits)
+    found = read_segment_table(view, 0, len(view), limits)
     if found is None:
         raise DecodeError(f"truncated segment table: only {len(view)} bytes")
     head, sizes = found
     size = head + (sum(sizes) << 3)
     if size != len(view):
         raise DecodeError(f"wrong message length: expected {size} bytes, got {len(view)}")
-    return MessageReader(cut(view, head, sizes), caps, limits)
+    return MessageReader(slice_segments(view, head, sizes), caps, limits)
 
 
 def read_message_from(
@@ -120,7 +122,7 @@ def read_message_from(
     data = read_exactly(WORD)
     if not data:
         return None
-    while (found := measure(data, 0, len(data), limits)) is None:
+    while (found := read_segment_table(data, 0, len(data), limits)) is None:
         if len(data) != WORD:
             raise DecodeError("the stream ends in the middle of a segment table")
         more = read_exactly((4 * HEADER.unpack_from(data)[0] + 4) & ~7)
@@ -132,7 +134,7 @@ def read_message_from(
     content = read_exactly(size) if size else b""
     if len(content) != size:
         raise DecodeError("the stream ends in the middle of a message")
-    return MessageReader(cut(memoryview(content), 0, sizes), caps, limits)
+    return MessageReader(slice_segments(memoryview(content), 0, sizes), caps, limits)
 
 
 class Framer(Generic[M]):
@@ -185,7 +187,7 @@ class Framer(Generic[M]):
                 at = start + (words << 3)
                 out.append(make([data[start:at]], None, limits))
                 continue
-            found = measure(data, at, end, limits)
+            found = read_segment_table(data, at, end, limits)
             if found is None:
                 break
             head, sizes = found
@@ -197,13 +199,13 @@ class Framer(Generic[M]):
                 # Grow the buffer as data arrives, so a peer cannot force a large allocation just by
                 # announcing one.
                 here = end - start
-                self._large = bytearray(min(size, max(FIRST_ROOM, 2 * here)))
+                self._large = bytearray(min(size, max(INITIAL_BUFFER_BYTES, 2 * here)))
                 self._large[:here] = memoryview(data)[start:]
                 self._filled = here
                 self._sizes = sizes
                 return out
             at = start + size
-            out.append(make(cut(data, start, sizes), None, limits))
+            out.append(make(slice_segments(data, start, sizes), None, limits))
         self._buffer = data[at:] if at < end else b""
         return out
 
@@ -237,4 +239,6 @@ class Framer(Generic[M]):
         if large is None or self._filled < sum(self._sizes) << 3:
             return []
         self._large = None
-        return [self._make(cut(memoryview(large).toreadonly(), 0, self._sizes), None, self._limits)]
+        return [
+            self._make(slice_segments(memoryview(large).toreadonly(), 0, self._sizes), None, self._limits)
+        ]

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 __all__ = ["COMPOSITE", "Found", "list_at"]
 
 # Data and pointer bytes per element, by size code. Bits (code 1) count as zero bytes.
-DATA: Final = (0, 0, 1, 2, 4, 8, 0)
+DATA_BYTES_BY_SIZE_CODE: Final = (0, 0, 1, 2, 4, 8, 0)
 COMPOSITE: Final = 7
-NOTHING: Final = 64
+EMPTY_ELEMENT_COST: Final = 64
 """The traversal cost in words of a zero-size element. A tiny message could claim millions of them."""
 
 Found = tuple["Segment", int, int, int, int, int, int]
@@ -59,10 +59,10 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found |
         if n * step > (words - 1) << 3:
             raise DecodeError("a list of structs declares more elements than it contains")
         if not step:
-            words += n * NOTHING
+            words += n * EMPTY_ELEMENT_COST
         o += 8
     else:
-        dw = DATA[code]
+        dw = DATA_BYTES_BY_SIZE_CODE[code]
         if code == 6:
             pw = step = 8
         else:
@@ -77,7 +77,7 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found |
             words = 0
         if o + (words << 3) > len(s):
             raise DecodeError("list pointer is out of bounds")
-        words = words + 1 if code else n * NOTHING + 1
+        words = words + 1 if code else n * EMPTY_ELEMENT_COST + 1
     if words <= LARGE:
         m.budget -= words
         if m.budget < 0:

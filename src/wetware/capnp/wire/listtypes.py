@@ -122,7 +122,7 @@ class ListType(Generic[T]):
     def write_at(self, m: Arena, s: bytearray, p: int, values: Any) -> None:
         """Set the pointer at byte `p` to a list of these values."""
         if values.__class__ is not list:
-            values = sized(values, self)
+            values = as_sized_collection(values, self)
         if self.nested and (isinstance(values, read.ListReader) or s[p : p + 8] != EMPTY_POINTER):
             values = detached(m, values)
         made = self.init_at(m, s, p, len(values))
@@ -149,7 +149,7 @@ def check_count(count: int) -> None:
         raise EncodeError(f"invalid list length {count}: must be between 0 and {MAX_COUNT}")
 
 
-def sized(values: Any, kind: object) -> Any:
+def as_sized_collection(values: Any, kind: object) -> Any:
     """Return `values` as a collection that has a length."""
     if isinstance(values, (read.ScalarList, read.BoolList, read.EnumList, read.TextList, read.DataList)):
         return list(values)
@@ -202,7 +202,7 @@ class ScalarListType(ListType[T]):
 
     def write_at(self, m: Arena, s: bytearray, p: int, values: Any) -> None:
         """Set the pointer at byte `p` to a list of these values."""
-        values = sized(values, self)
+        values = as_sized_collection(values, self)
         n = len(values)
         check_count(n)
         t, o = place(m, s, p, (n * self.size + 7) & ~7, 1, n << 3 | self.wire)

@@ -27,14 +27,14 @@ if TYPE_CHECKING:
 __all__ = ["PackedFramer", "Unpacker", "pack", "unpack"]
 
 # every byte that is not zero becomes one
-ONES = bytes([0]) + bytes([1]) * 255
+NONZERO_TO_ONE = bytes([0]) + bytes([1]) * 255
 # gathers the lowest bits of eight bytes into the highest byte
-GATHER = 0x0102040810204080
+BIT_GATHER_MULTIPLIER = 0x0102040810204080
 MASK = (1 << 64) - 1
 # for each tag, the positions of the non-zero bytes
-PLACES = tuple(tuple(i for i in range(8) if tag >> i & 1) for tag in range(256))
+NONZERO_POSITIONS = tuple(tuple(i for i in range(8) if tag >> i & 1) for tag in range(256))
 # the output size at which `Unpacker` yields a chunk
-PIECE = 64 << 10
+CHUNK_BYTES = 64 << 10
 
 
 def pack(data: bytes | bytearray | memoryview) -> bytes:
@@ -64,7 +64,10 @@ def pack(data: bytes | bytearray | memoryview) -> bytes:
             out.append((at - start) >> 3)
             out += data[start:at]
         elif count:
-            out.append((int.from_bytes(word.translate(ONES), "little") * GATHER & MASK) >> 56)
+            out.append(
+                (int.from_bytes(word.translate(NONZERO_TO_ONE), "little") * BIT_GATHER_MULTIPLIER & MASK)
+                >> 56
+            )
             out += kept
         else:
             start = at
@@ -109,7 +112,7 @@ class Unpacker:
                 self._verbatim -= n
             else:
                 tag = data[at]
-                places = PLACES[tag]
+                places = NONZERO_POSITIONS[tag]
                 need = 1 + len(places) + (tag in (0, 255))
                 if at + need > size:
                     self._buffer = data[at:]
@@ -127,7 +130,7 @@ class Unpacker:
                         word[place] = data[source]
                     out += word
                 at += need
-            if len(out) >= PIECE:
+            if len(out) >= CHUNK_BYTES:
                 yield bytes(out)
                 out.clear()
         if out:

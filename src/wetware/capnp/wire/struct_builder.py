@@ -31,7 +31,7 @@ __all__ = ["StructBuilder", "get_struct", "new_struct"]
 B = TypeVar("B", bound="StructBuilder")
 
 # The NUL terminator plus padding to a whole word, indexed by the text's size (with NUL) modulo 8.
-TAILS = tuple(bytes(1 + (-n & 7)) for n in range(8))
+TEXT_PADDING = tuple(bytes(1 + (-n & 7)) for n in range(8))
 
 
 class StructBuilder(StructReader):
@@ -96,7 +96,7 @@ class StructBuilder(StructReader):
         if o + n + 7 > self._m.room or n >= 1 << 29:
             self._set_text(offset, value)
             return
-        s += data + TAILS[n & 7]
+        s += data + TEXT_PADDING[n & 7]
         p = self._p + offset
         pack_pointer(s, p, (o - p - 8) >> 1 | 1, n << 3 | 2)
 

@@ -54,12 +54,12 @@ def _install(raft: RaftState, message: Message) -> None:
     follower.install(raft, message)
 
 
-def _vote_answer(raft: RaftState, message: Message) -> None:
+def _vote_response(raft: RaftState, message: Message) -> None:
     if raft.role is Role.CANDIDATE:
         _count(raft, message)
 
 
-def _pre_vote_answer(raft: RaftState, message: Message) -> None:
+def _pre_vote_response(raft: RaftState, message: Message) -> None:
     if raft.role is Role.PRE_CANDIDATE:
         _count(raft, message)
 
@@ -88,6 +88,6 @@ STEPS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.SNAP: _install,
     MessageType.PROP: _propose,
     MessageType.READ_INDEX: _read_index,
-    MessageType.VOTE_RESP: _vote_answer,
-    MessageType.PRE_VOTE_RESP: _pre_vote_answer,
+    MessageType.VOTE_RESP: _vote_response,
+    MessageType.PRE_VOTE_RESP: _pre_vote_response,
 }

@@ -46,7 +46,7 @@ class Misfit(enum.Enum):
 
     NO_VOTER = "it would leave no voter"
     MANY_VOTERS = "it changes more than one voter in a single step; use a joint transition"
-    JOINT = "the membership is joint; leave that first"
+    JOINT = "the membership is joint; leave the joint state first"
     NOT_JOINT = "the membership is not joint, so there is nothing to leave"
     NOTHING_TO_JOIN = "a membership without voters cannot be changed through a joint one"
     PENDING = "an earlier membership change is not applied yet"
@@ -116,13 +116,13 @@ class Membership:
             auto_leave=state.auto_leave,
         )
         if made.learners & made.all_voters():
-            raise ProtocolError(f"the membership {state} names a node as voter and as learner")
+            raise ProtocolError(f"the membership {state} lists the same node as both a voter and a learner")
         if not made.learners_next <= made.outgoing - made.voters:
             raise ProtocolError(
                 f"the membership {state} names a future learner that is not an outgoing voter"
             )
         if made.auto_leave and not made.joint:
-            raise ProtocolError(f"the membership {state} would leave a joint membership and has none")
+            raise ProtocolError(f"the membership {state} has auto_leave set, but is not a joint membership")
         if NOBODY in made.ids():
             raise ProtocolError(f"the membership {state} names a node with the id zero")
         return made

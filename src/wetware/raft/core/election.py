@@ -26,13 +26,13 @@ from wetware.raft.core.messages import NOBODY, EntryType, Message, MessageType, 
 if TYPE_CHECKING:
     from wetware.raft.core.state import RaftState
 
-__all__ = ["TRANSFER", "answer", "campaign", "campaign_if_fit"]
+__all__ = ["TRANSFER", "answer", "campaign", "campaign_if_eligible"]
 
 TRANSFER = b"transfer"
 """The context of a vote request that is part of a leadership transfer."""
 
 
-def campaign_if_fit(raft: RaftState, *, transfer: bool = False) -> None:
+def campaign_if_eligible(raft: RaftState, *, transfer: bool = False) -> None:
     """Start an election, unless this node is the leader, is ineligible, or has unapplied changes.
 
     Only membership changes count as unapplied changes.
@@ -41,7 +41,7 @@ def campaign_if_fit(raft: RaftState, *, transfer: bool = False) -> None:
         return
     if raft.config.pre_vote and not transfer:
         _become_pre_candidate(raft)
-        _ask(raft, MessageType.PRE_VOTE, MessageType.PRE_VOTE_RESP, raft.term + 1, b"")
+        _request_votes(raft, MessageType.PRE_VOTE, MessageType.PRE_VOTE_RESP, raft.term + 1, b"")
     else:
         campaign(raft, TRANSFER if transfer else b"")
 
@@ -51,7 +51,7 @@ def campaign(raft: RaftState, context: bytes = b"") -> None:
     raft.reset(raft.term + 1)
     raft.vote = raft.id
     raft.role = Role.CANDIDATE
-    _ask(raft, MessageType.VOTE, MessageType.VOTE_RESP, raft.term, context)
+    _request_votes(raft, MessageType.VOTE, MessageType.VOTE_RESP, raft.term, context)
 
 
 def _become_pre_candidate(raft: RaftState) -> None:
@@ -67,7 +67,9 @@ def _has_unapplied_conf_change(raft: RaftState) -> bool:
     return any(entry.type is not EntryType.NORMAL for page in pages for entry in page)
 
 
-def _ask(raft: RaftState, request: MessageType, response: MessageType, term: int, context: bytes) -> None:
+def _request_votes(
+    raft: RaftState, request: MessageType, response: MessageType, term: int, context: bytes
+) -> None:
     log = raft.log
     for voter in sorted(raft.tracker.membership.all_voters()):
         if voter == raft.id:

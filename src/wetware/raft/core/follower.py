@@ -28,23 +28,23 @@ if TYPE_CHECKING:
 __all__ = ["STEPS", "append", "heartbeat", "install"]
 
 
-def _hear(raft: RaftState, message: Message) -> None:
+def _record_leader_contact(raft: RaftState, message: Message) -> None:
     raft.election_elapsed = 0
     raft.lead = message.from_
 
 
 def _append(raft: RaftState, message: Message) -> None:
-    _hear(raft, message)
+    _record_leader_contact(raft, message)
     append(raft, message)
 
 
 def _heartbeat(raft: RaftState, message: Message) -> None:
-    _hear(raft, message)
+    _record_leader_contact(raft, message)
     heartbeat(raft, message)
 
 
 def _install(raft: RaftState, message: Message) -> None:
-    _hear(raft, message)
+    _record_leader_contact(raft, message)
     install(raft, message)
 
 
@@ -85,7 +85,7 @@ def install(raft: RaftState, message: Message) -> None:
         ProtocolError: there is no snapshot in the message, or its membership contradicts itself.
     """
     if message.snapshot is None:
-        raise ProtocolError("a snapshot message came without a snapshot")
+        raise ProtocolError("a snapshot message contains no snapshot")
     raft.restore(message.snapshot)
     raft.send(Message(MessageType.APP_RESP, to=message.from_, index=raft.log.committed))
 
@@ -108,9 +108,9 @@ def _read_index(raft: RaftState, message: Message) -> None:
     _forward(raft, message)
 
 
-def _read_index_answer(raft: RaftState, message: Message) -> None:
+def _read_index_response(raft: RaftState, message: Message) -> None:
     if len(message.entries) != 1:
-        raise ProtocolError(f"an answer to a read must name one request, not {len(message.entries)}")
+        raise ProtocolError(f"a read response has {len(message.entries)} requests; expected exactly one")
     raft.read_states.append(ReadState(message.index, message.entries[0].data))
 
 
@@ -121,7 +121,7 @@ def _transfer(raft: RaftState, message: Message) -> None:
 
 def _timeout_now(raft: RaftState, _message: Message) -> None:
     # The leader requested this election, so it disrupts nothing and needs no pre-vote (thesis 3.10).
-    election.campaign_if_fit(raft, transfer=True)
+    election.campaign_if_eligible(raft, transfer=True)
 
 
 def _forget_leader(raft: RaftState, _message: Message) -> None:
@@ -135,7 +135,7 @@ STEPS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.SNAP: _install,
     MessageType.PROP: _propose,
     MessageType.READ_INDEX: _read_index,
-    MessageType.READ_INDEX_RESP: _read_index_answer,
+    MessageType.READ_INDEX_RESP: _read_index_response,
     MessageType.TRANSFER_LEADER: _transfer,
     MessageType.TIMEOUT_NOW: _timeout_now,
     MessageType.FORGET_LEADER: _forget_leader,

@@ -101,17 +101,21 @@ def _broadcast_heartbeat(raft: RaftState) -> None:
 
 def _propose(raft: RaftState, message: Message) -> None:
     if not message.entries:
-        raise LocalError("a proposal holds at least one entry")
+        raise LocalError("the proposal is empty: it needs at least one entry")
     if raft.id not in raft.tracker.progress:
-        raise RefusedError("this node was removed from the membership; propose to another")
+        raise RefusedError("this node was removed from the membership; propose to another node")
     if raft.transferee != NOBODY:
-        raise RefusedError(f"leadership is being handed to node {raft.transferee}; try again in a moment")
+        raise RefusedError(
+            f"leadership is being transferred to node {raft.transferee}; try again in a moment"
+        )
     entries = list(message.entries)
     pending_index = raft.pending_conf_index
     for position, entry in enumerate(entries):
         if entry.type is EntryType.NORMAL:
             continue
-        if _admit(raft, ConfChange.decode(entry.data), pending_index, local=message.from_ == raft.id):
+        if _accepts_conf_change(
+            raft, ConfChange.decode(entry.data), pending_index, local=message.from_ == raft.id
+        ):
             pending_index = raft.log.last_index + position + 1
         else:
             entries[position] = Entry()
@@ -120,7 +124,7 @@ def _propose(raft: RaftState, message: Message) -> None:
     replication.broadcast_append(raft)
 
 
-def _admit(raft: RaftState, change: ConfChange, pending_index: int, *, local: bool) -> bool:
+def _accepts_conf_change(raft: RaftState, change: ConfChange, pending_index: int, *, local: bool) -> bool:
     """Return whether a membership change may be appended to the log.
 
     Raises:
@@ -149,7 +153,7 @@ def leave_joint_if_due(raft: RaftState) -> None:
 # --- answers ----------------------------------------------------------------------------------------------
 
 
-def _append_answer(raft: RaftState, message: Message) -> None:
+def _append_response(raft: RaftState, message: Message) -> None:
     progress = raft.tracker.progress.get(message.from_)
     if progress is None:
         return
@@ -161,7 +165,7 @@ def _append_answer(raft: RaftState, message: Message) -> None:
         _send_timeout_now(raft, raft.transferee)
 
 
-def _heartbeat_answer(raft: RaftState, message: Message) -> None:
+def _heartbeat_response(raft: RaftState, message: Message) -> None:
     if message.from_ not in raft.tracker.progress:
         return
     replication.heartbeat_answer(raft, message)
@@ -186,7 +190,7 @@ def _unreachable(raft: RaftState, message: Message) -> None:
 
 def _read_index(raft: RaftState, message: Message) -> None:
     if len(message.entries) != 1:
-        raise ProtocolError(f"a read must name one request, not {len(message.entries)}")
+        raise ProtocolError(f"a read message has {len(message.entries)} requests; expected exactly one")
     requester, context = message.from_, message.entries[0].data
     if raft.log.matches(raft.log.committed, raft.term):
         _begin_read(raft, requester, context)
@@ -242,8 +246,8 @@ def _send_timeout_now(raft: RaftState, to: int) -> None:
 STEPS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.PROP: _propose,
     MessageType.READ_INDEX: _read_index,
-    MessageType.APP_RESP: _append_answer,
-    MessageType.HEARTBEAT_RESP: _heartbeat_answer,
+    MessageType.APP_RESP: _append_response,
+    MessageType.HEARTBEAT_RESP: _heartbeat_response,
     MessageType.SNAP_STATUS: _snapshot_status,
     MessageType.UNREACHABLE: _unreachable,
     MessageType.TRANSFER_LEADER: _transfer,

@@ -85,7 +85,7 @@ class Log:
         if term is not None:
             return term
         if index > self.last_index:
-            raise UnavailableError(f"index {index} lies behind the last, {self.last_index}")
+            raise UnavailableError(f"index {index} is past the last entry, {self.last_index}")
         snapshot = self.unstable.snapshot
         if snapshot is not None and index < snapshot.index:
             raise CompactedError(f"index {index} was compacted away by a snapshot that is not stored yet")
@@ -139,7 +139,7 @@ class Log:
             page = self.slice(low, high, page_size)
             if not page:
                 raise InternalError(
-                    f"the storage gave no entries from {low} on, though the log reaches to {self.last_index}"
+                    f"the storage returned no entries from {low}, but the log ends at {self.last_index}"
                 )
             yield page
             low += len(page)
@@ -200,7 +200,7 @@ class Log:
             return False
         last = index + len(entries)
         if entries and (entries[0].index != index + 1 or entries[-1].index != last):
-            raise ProtocolError(f"the entries behind {index} are not consecutive")
+            raise ProtocolError(f"the entries after index {index} are not consecutive")
         new = self._first_new(entries)
         if new < len(entries):
             self.append(entries[new:])
@@ -225,8 +225,8 @@ class Log:
             return
         if index > self.last_index:
             raise LostEntriesError(
-                f"the leader counts on entry {index} here, but its log ends at {self.last_index}:"
-                " it was damaged, cut, or emptied; remove this node and let it join under a new id"
+                f"the leader expects entry {index} on this node, but the local log ends at {self.last_index}:"
+                " it was damaged, truncated or emptied; remove this node and let it join under a new id"
             )
         self.committed = index
 
@@ -285,7 +285,7 @@ class Log:
 
     # --- applying -----------------------------------------------------------------------------------------
 
-    def _appliable(self, *, allow_unstable: bool) -> int:
+    def _max_applicable_index(self, *, allow_unstable: bool) -> int:
         """Return the last index that may be applied.
 
         The entry must be committed and, unless `allow_unstable` is set, also persisted.
@@ -304,26 +304,24 @@ class Log:
         """Return whether `next_committed` would return any entries."""
         if self.applying >= self.committed or self._paused or self.unstable.snapshot is not None:
             return False
-        return self.applying < self._appliable(allow_unstable=allow_unstable)
+        return self.applying < self._max_applicable_index(allow_unstable=allow_unstable)
 
     def next_committed(self, *, allow_unstable: bool) -> Sequence[Entry]:
         """Return the next committed entries to apply, up to the limit `max_applying_size`."""
         if not self.has_next_committed(allow_unstable=allow_unstable):
             return ()
-        high = self._appliable(allow_unstable=allow_unstable) + 1
+        high = self._max_applicable_index(allow_unstable=allow_unstable) + 1
         return self.slice(self.applying + 1, high, self._max_applying_size - self._applying_size)
 
     def accept_committed(self, index: int, size: int, *, allow_unstable: bool) -> None:
         """Record that the entries up to `index`, of `size` bytes, were handed out for applying."""
         if index > self.committed:
-            raise InternalError(
-                f"entry {index} was handed out for applying, but {self.committed} is committed"
-            )
+            raise InternalError(f"cannot apply entry {index}: the commit index is only {self.committed}")
         self.applying = index
         self._applying_size += size
         # If the limit truncated the batch, wait for an acknowledgement even if some allowance remains: the
         # next entry did not fit.
-        self._paused = self._applying_size >= self._max_applying_size or index < self._appliable(
+        self._paused = self._applying_size >= self._max_applying_size or index < self._max_applicable_index(
             allow_unstable=allow_unstable
         )
 
@@ -335,7 +333,7 @@ class Log:
         """
         if not self.applied <= index <= self.committed:
             raise LocalError(
-                f"entry {index} cannot be applied: {self.applied} is, and {self.committed} is committed"
+                f"cannot apply entry {index}: applied index {self.applied}, commit index {self.committed}"
             )
         self.applied = index
         self.applying = max(self.applying, index)

@@ -35,10 +35,10 @@ __all__ = [
     "EMPTY_HARD_STATE",
     "ENTRY_OVERHEAD",
     "FORWARDED",
-    "LOCAL",
+    "LOCAL_TYPES",
     "NOBODY",
-    "RESPONSES",
-    "TERMLESS",
+    "RESPONSE_TYPES",
+    "TERMLESS_TYPES",
     "Change",
     "ChangeType",
     "ConfChange",
@@ -213,7 +213,7 @@ class MessageType(enum.IntEnum):
     FORGET_LEADER = 23
 
 
-LOCAL = frozenset(
+LOCAL_TYPES = frozenset(
     {
         MessageType.HUP,
         MessageType.BEAT,
@@ -232,10 +232,10 @@ LOCAL = frozenset(
 FORWARDED = frozenset({MessageType.PROP, MessageType.READ_INDEX, MessageType.TRANSFER_LEADER})
 """The types that a follower forwards to its leader, keeping the original sender's id."""
 
-TERMLESS = frozenset({MessageType.PROP, MessageType.READ_INDEX})
+TERMLESS_TYPES = frozenset({MessageType.PROP, MessageType.READ_INDEX})
 """The types that carry no term: requests that are forwarded to whichever node is leader."""
 
-RESPONSES = frozenset(
+RESPONSE_TYPES = frozenset(
     {
         MessageType.APP_RESP,
         MessageType.VOTE_RESP,
@@ -317,7 +317,7 @@ class Change(NamedTuple):
     node_id: int
 
 
-_HEAD = struct.Struct(">BH")
+_HEADER = struct.Struct(">BH")
 _CHANGE = struct.Struct(">BQ")
 _MAX_CHANGES = 0xFFFF
 
@@ -381,9 +381,9 @@ class ConfChange(NamedTuple):
             return b""
         if len(self.changes) > _MAX_CHANGES:
             raise ConfChangeError(
-                f"a membership change holds at most {_MAX_CHANGES} changes, not {len(self.changes)}"
+                f"too many membership changes in one entry: {len(self.changes)} (maximum {_MAX_CHANGES})"
             )
-        parts = [_HEAD.pack(self.transition, len(self.changes))]
+        parts = [_HEADER.pack(self.transition, len(self.changes))]
         for change in self.changes:
             if not 0 <= change.node_id < APPLY_THREAD:
                 raise ConfChangeError(
@@ -402,17 +402,17 @@ class ConfChange(NamedTuple):
         """
         if not data:
             return cls()
-        if len(data) < _HEAD.size:
-            raise ProtocolError("a membership change ends within its head")
-        transition, count = _HEAD.unpack_from(data)
-        end = _HEAD.size + count * _CHANGE.size
+        if len(data) < _HEADER.size:
+            raise ProtocolError("the header of a membership change is truncated")
+        transition, count = _HEADER.unpack_from(data)
+        end = _HEADER.size + count * _CHANGE.size
         if len(data) < end:
-            raise ProtocolError(f"a membership change announces {count} changes and ends before the last")
+            raise ProtocolError(f"a membership change is truncated: expected {count} changes")
         try:
             changes = tuple(
                 Change(ChangeType(kind), node_id)
-                for kind, node_id in _CHANGE.iter_unpack(data[_HEAD.size : end])
+                for kind, node_id in _CHANGE.iter_unpack(data[_HEADER.size : end])
             )
             return cls(changes, Transition(transition), data[end:])
         except ValueError as error:
-            raise ProtocolError(f"a membership change holds an unknown kind: {error}") from None
+            raise ProtocolError(f"a membership change has an unknown type: {error}") from None

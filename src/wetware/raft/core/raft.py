@@ -64,7 +64,7 @@ class Raft(RaftState):
             leader.tick(self)
         elif self.promotable() and self.election_elapsed >= self.election_timeout:
             self.election_elapsed = 0
-            election.campaign_if_fit(self)
+            election.campaign_if_eligible(self)
 
     # --- messages -----------------------------------------------------------------------------------------
 
@@ -91,7 +91,7 @@ class Raft(RaftState):
         elif kind is MessageType.HUP and not (
             self.config.read_mode is ReadMode.LEASE and self.hears_leader()
         ):
-            election.campaign_if_fit(self)
+            election.campaign_if_eligible(self)
 
     def _step_higher_term(self, message: Message) -> bool:
         """Advance to the message's term if required. Return whether to process the message."""

@@ -27,9 +27,9 @@ from wetware.errors import LocalError
 from wetware.raft.core import replication
 from wetware.raft.core.errors import PeerNotFoundError, ProtocolError
 from wetware.raft.core.messages import (
-    LOCAL,
-    RESPONSES,
-    TERMLESS,
+    LOCAL_TYPES,
+    RESPONSE_TYPES,
+    TERMLESS_TYPES,
     ConfChange,
     ConfState,
     Entry,
@@ -223,13 +223,13 @@ class RawNode:
         if message.to != self._raft.id:
             raise ProtocolError(f"a message for node {message.to} arrived at node {self._raft.id}")
         if not is_local_target(message.from_):
-            if kind in LOCAL:
+            if kind in LOCAL_TYPES:
                 raise ProtocolError(f"a message of the local type {kind.name} came from node {message.from_}")
-            if not message.term and kind not in TERMLESS:
+            if not message.term and kind not in TERMLESS_TYPES:
                 raise ProtocolError(
                     f"a message of the type {kind.name} came from node {message.from_} without a term"
                 )
-            if kind in RESPONSES and message.from_ not in self._raft.tracker.progress:
+            if kind in RESPONSE_TYPES and message.from_ not in self._raft.tracker.progress:
                 raise PeerNotFoundError(f"node {message.from_} is not a member; its {kind.name} was ignored")
         self._raft.step(message)
 
@@ -271,7 +271,7 @@ class RawNode:
             NoLeaderError, RefusedError, OverloadedError: as for `propose`.
         """
         if v1 and (len(change.changes) != 1 or change.enters_joint):
-            raise LocalError("an entry of the first kind holds exactly one change and no transition")
+            raise LocalError("invalid v1 membership change: it needs exactly one change and no transition")
         kind = EntryType.CONF_CHANGE if v1 else EntryType.CONF_CHANGE_V2
         return self._propose([Entry(type=kind, data=change.encode())])
 
@@ -390,7 +390,7 @@ class RawNode:
             LocalError: the last one was not followed by `advance` (without asynchronous storage writes).
         """
         if self._advancing:
-            raise LocalError("the last Ready is still under way: call advance() first")
+            raise LocalError("the last Ready has not been acknowledged: call advance() first")
         raft = self._raft
         log = raft.log
         entries = log.next_unstable()
@@ -449,7 +449,7 @@ class RawNode:
         """
         if not self._advancing:
             raise LocalError(
-                "no Ready is under way; with asynchronous storage writes, step the responses instead"
+                "no Ready is outstanding; with asynchronous storage writes, step the responses instead"
             )
         self._advancing = False
         steps, self._on_advance = self._on_advance, []

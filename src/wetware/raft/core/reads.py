@@ -86,10 +86,10 @@ class Reads:
     def __len__(self) -> int:
         return len(self._pending) + len(self._postponed)
 
-    def _check_room(self) -> None:
+    def _check_capacity(self) -> None:
         if len(self) >= self._max_pending:
             raise OverloadedError(
-                f"{len(self)} reads wait for confirmation already; wait until some are answered",
+                f"too many reads are waiting for confirmation ({len(self)}); retry later",
                 limit="max_pending_reads",
                 used=len(self),
                 allowed=self._max_pending,
@@ -101,7 +101,7 @@ class Reads:
         Raises:
             OverloadedError: too many reads wait.
         """
-        self._check_room()
+        self._check_capacity()
         self._postponed.append((requester, context))
 
     def release(self) -> list[tuple[int, bytes]]:
@@ -115,7 +115,7 @@ class Reads:
         Raises:
             OverloadedError: too many reads wait.
         """
-        self._check_room()
+        self._check_capacity()
         new = not self._open
         if new:
             self.round += 1

@@ -161,7 +161,7 @@ def append_answer(raft: RaftState, message: Message) -> AppendResult:
     progress = raft.tracker.progress[message.from_]
     progress.active = True
     if message.reject:
-        _rejected(raft, message, progress)
+        _handle_rejection(raft, message, progress)
         return AppendResult()
     index = message.index
     if index > raft.log.last_index:
@@ -207,7 +207,7 @@ def announce_commit(raft: RaftState, index: int, node_ids: Collection[int] | Non
                 pass
 
 
-def _rejected(raft: RaftState, message: Message, progress: Progress) -> None:
+def _handle_rejection(raft: RaftState, message: Message, progress: Progress) -> None:
     """Move `next` back as far as the follower's hint and the leader's log allow (thesis 3.5, end).
 
     The follower reports that its term at `reject_hint` is `log_term`, and that its later entries conflict.

@@ -13,7 +13,7 @@ from wetware.raft.core.log import Log
 from wetware.raft.core.messages import (
     EMPTY_HARD_STATE,
     NOBODY,
-    TERMLESS,
+    TERMLESS_TYPES,
     ConfChange,
     HardState,
     Message,
@@ -33,8 +33,12 @@ if TYPE_CHECKING:
 
 __all__ = ["RaftState"]
 
-_VOTES = frozenset({MessageType.VOTE, MessageType.VOTE_RESP, MessageType.PRE_VOTE, MessageType.PRE_VOTE_RESP})
-_PROMISES = frozenset({MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP})
+_VOTE_TYPES = frozenset(
+    {MessageType.VOTE, MessageType.VOTE_RESP, MessageType.PRE_VOTE, MessageType.PRE_VOTE_RESP}
+)
+_TYPES_SENT_AFTER_PERSIST = frozenset(
+    {MessageType.APP_RESP, MessageType.VOTE_RESP, MessageType.PRE_VOTE_RESP}
+)
 
 
 class RaftState:
@@ -159,10 +163,10 @@ class RaftState:
         kind = message.type
         if not message.from_:
             message.from_ = self.id
-        if kind not in _VOTES and kind not in TERMLESS:
+        if kind not in _VOTE_TYPES and kind not in TERMLESS_TYPES:
             message.term = self.term
         lease_promise = kind is MessageType.HEARTBEAT_RESP and self.config.read_mode is ReadMode.LEASE
-        if kind in _PROMISES or lease_promise:
+        if kind in _TYPES_SENT_AFTER_PERSIST or lease_promise:
             self.after_append.append(message)
         else:
             self.messages.append(message)

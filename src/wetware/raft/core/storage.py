@@ -127,19 +127,19 @@ class MemoryStorage:
         """See `Storage.term`."""
         position = index - self._base
         if position < 0:
-            raise CompactedError(f"index {index} was compacted away; the log begins behind {self._base}")
+            raise CompactedError(f"index {index} was compacted away; the log starts after {self._base}")
         if position == 0:
             return self._base_term
         if position > len(self._entries):
-            raise UnavailableError(f"index {index} lies behind the last, {self.last_index()}")
+            raise UnavailableError(f"index {index} is past the last entry, {self.last_index()}")
         return self._entries[position - 1].term
 
     def entries(self, low: int, high: int, max_size: int) -> Sequence[Entry]:
         """See `Storage.entries`."""
         if low <= self._base:
-            raise CompactedError(f"index {low} was compacted away; the log begins behind {self._base}")
+            raise CompactedError(f"index {low} was compacted away; the log starts after {self._base}")
         if high > self.last_index() + 1:
-            raise UnavailableError(f"index {high - 1} lies behind the last, {self.last_index()}")
+            raise UnavailableError(f"index {high - 1} is past the last entry, {self.last_index()}")
         return limit_size(self._entries[low - self._base - 1 : high - self._base - 1], max_size)
 
     def snapshot(self) -> Snapshot:
@@ -160,7 +160,7 @@ class MemoryStorage:
             return
         first = entries[0].index
         if first > self.last_index() + 1:
-            raise LocalError(f"entries from {first} on would leave a gap behind {self.last_index()}")
+            raise LocalError(f"entries from index {first} would leave a gap after entry {self.last_index()}")
         if entries[-1].index <= self._base:
             return
         if first <= self._base:
@@ -177,7 +177,7 @@ class MemoryStorage:
         """
         if snapshot.index <= self._snapshot.index:
             raise SnapshotOutOfDateError(
-                f"a snapshot at {snapshot.index} came where one at {self._snapshot.index} is held already"
+                f"the snapshot at {snapshot.index} is not newer than the one at {self._snapshot.index}"
             )
         self._snapshot = snapshot
         self.conf_state = snapshot.conf_state
@@ -198,7 +198,7 @@ class MemoryStorage:
             UnavailableError: `index` is past the last entry.
         """
         if index <= self._snapshot.index:
-            raise SnapshotOutOfDateError(f"a snapshot at {self._snapshot.index} is held already")
+            raise SnapshotOutOfDateError(f"a snapshot at {self._snapshot.index} is already stored")
         term = self.term(index)
         if conf_state is not None:
             self.conf_state = conf_state
@@ -213,7 +213,7 @@ class MemoryStorage:
             UnavailableError: `index` is past the last entry.
         """
         if index <= self._base:
-            raise CompactedError(f"the log is compacted to {self._base} already")
+            raise CompactedError(f"the log is already compacted up to index {self._base}")
         term = self.term(index)
         del self._entries[: index - self._base]
         self._base = index

@@ -59,7 +59,7 @@ class Unstable:
         """Return the entries in the range [low, high), which must be within the unstable tail."""
         if not self.offset <= low <= high <= self.offset + len(self.entries):
             raise InternalError(
-                f"entries {low}…{high} were asked of a tail {self.offset}…+{len(self.entries)}"
+                f"entries {low}…{high} are outside the unstable tail {self.offset}…+{len(self.entries)}"
             )
         return self.entries[low - self.offset : high - self.offset]
 

@@ -40,7 +40,7 @@ from wetware.raft.log.errors import DiskError, LogFullError, LogLockedError
 from wetware.raft.log.files import FileSystem, Lock, OsFileSystem
 from wetware.raft.log.index import EntryIndex
 from wetware.raft.log.records import RECORD_SIZE, Kind, Record
-from wetware.raft.log.replay import Replayed, hard_state_record, replay, snapshot_record
+from wetware.raft.log.replay import RecoveredLog, hard_state_record, replay, snapshot_record
 from wetware.raft.log.segments import disk_error
 from wetware.raft.log.snapshots import SnapshotFile
 
@@ -74,7 +74,7 @@ class LogConfig:
 
     def __post_init__(self) -> None:
         if not 4096 <= self.segment_size <= 1 << 30:
-            raise LocalError(f"segment_size must lie between 4096 and 2**30, not {self.segment_size}")
+            raise LocalError(f"segment_size must be between 4096 and 2**30, not {self.segment_size}")
         if self.total_size < 0 or self.cache_size < 0:
             raise LocalError("total_size and cache_size must not be negative")
 
@@ -105,7 +105,7 @@ class DurableLog:
         cut: the size in bytes of the torn, unacknowledged tail that was dropped on opening.
     """
 
-    def __init__(self, fs: FileSystem, lock: Lock, config: LogConfig, found: Replayed) -> None:
+    def __init__(self, fs: FileSystem, lock: Lock, config: LogConfig, found: RecoveredLog) -> None:
         self._fs = fs
         self._lock = lock
         self._config = config
@@ -301,9 +301,7 @@ class DurableLog:
         for position, entry in enumerate(entries):
             expected = entries[0].index + position
             if entry.index != expected or expected > last + 1 + position:
-                raise LocalError(
-                    f"entry {entry.index} would leave a gap: the log ends at {last}, entries are consecutive"
-                )
+                raise LocalError(f"entry {entry.index} would leave a gap: the log ends at entry {last}")
         state = self._hard_state if hard_state is None else hard_state
         if state.term:
             # With asynchronous writes, a snapshot may have been taken beyond the queued commit index.
@@ -452,7 +450,7 @@ class DurableLog:
 
     def _check_newer(self, index: int) -> None:
         if index <= self.snapshot_index:
-            raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is held already")
+            raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is already stored")
 
     def compact(self, index: int) -> None:
         """Drop the entries up to and including `index`, and remove the files that are no longer needed.
@@ -464,7 +462,7 @@ class DurableLog:
         """
         self._check_open()
         if index <= self._index.before:
-            raise CompactedError(f"the log is compacted to {self._index.before} already")
+            raise CompactedError(f"the log is already compacted up to index {self._index.before}")
         if index > self.snapshot_index:
             raise LocalError(
                 f"the snapshot covers entries up to {self.snapshot_index}, not {index}: take one first"

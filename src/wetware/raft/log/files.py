@@ -123,7 +123,7 @@ class OsFile:
         while view:
             written = self._write(offset, view)
             if written == 0:
-                raise OSError(errno.EIO, "the operating system wrote nothing and gave no reason")
+                raise OSError(errno.EIO, "the write returned 0 bytes without an error")
             offset += written
             view = view[written:]
 
@@ -152,7 +152,7 @@ class OsFile:
             try:
                 os.posix_fallocate(self._fd, 0, size)
             except OSError as error:
-                if error.errno not in _UNSUPPORTED:
+                if error.errno not in _UNSUPPORTED_ERRNOS:
                     raise
 
     def truncate(self, size: int) -> None:
@@ -174,7 +174,7 @@ class OsFile:
 
 
 # These errors mean that the file system lacks the operation, not that it failed.
-_UNSUPPORTED = {errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENODEV}
+_UNSUPPORTED_ERRNOS = {errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENODEV}
 
 
 def _sync(fd: int) -> None:
@@ -183,7 +183,7 @@ def _sync(fd: int) -> None:
         try:
             fcntl.fcntl(fd, _FULL_SYNC)
         except OSError as error:
-            if error.errno not in _UNSUPPORTED:
+            if error.errno not in _UNSUPPORTED_ERRNOS:
                 raise
         else:
             return
@@ -268,7 +268,7 @@ def _sync_directory(directory: Path) -> None:
         os.fsync(fd)
     except OSError as error:
         # EBADF and EISDIR come from WASI hosts that cannot sync a directory. There is no alternative.
-        if error.errno not in _UNSUPPORTED | {errno.EBADF, errno.EISDIR}:
+        if error.errno not in _UNSUPPORTED_ERRNOS | {errno.EBADF, errno.EISDIR}:
             raise
     finally:
         os.close(fd)
@@ -281,7 +281,7 @@ def _flock(file: OsFile, directory: Path) -> bool:
     try:
         fcntl.flock(file.fileno(), fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError as error:
-        if error.errno in _UNSUPPORTED | {errno.ENOLCK}:
+        if error.errno in _UNSUPPORTED_ERRNOS | {errno.ENOLCK}:
             return False
         file.close()
         if error.errno in {errno.EWOULDBLOCK, errno.EACCES}:
@@ -320,7 +320,7 @@ class _Fence:
     def check(self) -> None:
         if self._file.read_at(0, TOKEN_SIZE) != self._token:
             raise LogLockedError(
-                "another writer has opened this log since: let only one process use the directory"
+                "another writer has taken over this log: let only one process use the directory"
             )
 
     def release(self) -> None:

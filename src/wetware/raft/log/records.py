@@ -43,7 +43,7 @@ __all__ = [
     "Mark",
     "Record",
     "SegmentHeader",
-    "Stored",
+    "StoredRecord",
     "encode_batch",
     "is_later_batch",
     "read_batch",
@@ -52,7 +52,7 @@ __all__ = [
 
 _RECORD = struct.Struct("<IIIIIBBHQQ")
 RECORD_SIZE = _RECORD.size
-_PREV_AT = 8  # where the checksummed part of a record begins
+_PREV_OFFSET = 8  # where the checksummed part of a record begins
 _CRC = struct.Struct("<I")
 _MAX_PAYLOAD = 0x7FFF_FFFF
 
@@ -83,7 +83,7 @@ class Record(NamedTuple):
     payload: bytes
 
 
-class Stored(NamedTuple):
+class StoredRecord(NamedTuple):
     """A valid record read from disk, with its location."""
 
     kind: int
@@ -111,7 +111,7 @@ def encode_batch(
             raise LocalError(f"an entry of {size} bytes is too large for the log: split it below 2 GiB")
         here = offset + len(out)
         body = _RECORD.pack(salt, 0, prev, size, batch, kind, type_, position == final, term, index)
-        prev = crc32(payload, crc32(memoryview(body)[_PREV_AT:], (salt + here) & 0xFFFF_FFFF))
+        prev = crc32(payload, crc32(memoryview(body)[_PREV_OFFSET:], (salt + here) & 0xFFFF_FFFF))
         offsets.append(here)
         out += body
         _CRC.pack_into(out, len(out) - RECORD_SIZE + 4, prev)
@@ -119,7 +119,7 @@ def encode_batch(
     return out, offsets, prev
 
 
-def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> Stored | None:
+def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> StoredRecord | None:
     """Parse the record at `data[at]`, whose segment offset is `offset`. Return None if it is invalid."""
     if at + RECORD_SIZE > len(data):
         return None
@@ -128,17 +128,17 @@ def read_record(data: memoryview, at: int, *, salt: int, offset: int) -> Stored 
     if (
         found != salt
         or end > len(data)
-        or crc32(data[at + _PREV_AT : end], (salt + offset) & 0xFFFF_FFFF) != crc
+        or crc32(data[at + _PREV_OFFSET : end], (salt + offset) & 0xFFFF_FFFF) != crc
     ):
         return None
-    return Stored(
+    return StoredRecord(
         kind, type_, term, index, bytes(data[at + RECORD_SIZE : end]), offset, crc, prev, batch, last
     )
 
 
 def read_batch(
     data: memoryview, offset: int, *, salt: int, prev: int, batch: int
-) -> tuple[list[Stored], int]:
+) -> tuple[list[StoredRecord], int]:
     """Parse batch number `batch` at `offset`. Return its records and its end offset.
 
     If the batch is missing or incomplete, return no records, and the offset of the first missing one.

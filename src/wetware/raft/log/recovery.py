@@ -23,7 +23,7 @@ from wetware.raft.log.records import (
     MARK_SIZE,
     Mark,
     SegmentHeader,
-    Stored,
+    StoredRecord,
     is_later_batch,
     read_batch,
 )
@@ -63,7 +63,7 @@ class Recovery:
         self._batch = 0
         self._newest_data = b""
 
-    def batches(self) -> Iterator[tuple[int, list[Stored]]]:
+    def batches(self) -> Iterator[tuple[int, list[StoredRecord]]]:
         """Yield each batch with its segment's number, oldest first. Consume them all before `settle`.
 
         Raises:
@@ -96,7 +96,7 @@ class Recovery:
         if self._mark is not None and self._mark.sequence > self._newest:
             raise CorruptLogError(segment_name(self._mark.sequence), 0, "the file is missing")
 
-    def _read(self, sequence: int, data: bytes) -> Iterator[tuple[int, list[Stored]]]:
+    def _read(self, sequence: int, data: bytes) -> Iterator[tuple[int, list[StoredRecord]]]:
         name = segment_name(sequence)
         header = SegmentHeader.decode(data)
         if header is None:
@@ -105,9 +105,9 @@ class Recovery:
             self.log_id = header.log_id
             self._read_mark()
         elif header.prev != self._prev:
-            raise CorruptLogError(name, 0, "it does not continue the file before it, whose end is missing")
+            raise CorruptLogError(name, 0, "the end of the previous segment is missing")
         if header.log_id != self.log_id or header.sequence != sequence:
-            raise CorruptLogError(name, 0, "it belongs to another log, or to another place in this one")
+            raise CorruptLogError(name, 0, "it belongs to another log, or has the wrong sequence number")
         mark = self._mark if self._mark is not None and self._mark.sequence == sequence else None
         view = memoryview(data)
         prev, batch, offset = header.prev, 0, HEADER_SIZE
@@ -124,9 +124,9 @@ class Recovery:
             if offset != len(data):
                 raise CorruptLogError(name, end, "a record is invalid, and later files follow")
         elif batch == 0 or is_later_batch(data, offset, salt=header.salt, batch=batch):
-            raise CorruptLogError(name, end, "a record is invalid, and acknowledged ones follow it")
+            raise CorruptLogError(name, end, "a record is invalid, and acknowledged records follow it")
         if mark is not None:
-            raise CorruptLogError(name, end, "the log ends before what was acknowledged")
+            raise CorruptLogError(name, end, "the log ends before the last acknowledged record")
         self._salts[sequence] = header.salt
         self._ends[sequence] = offset
         self._prev, self._batch = prev, batch

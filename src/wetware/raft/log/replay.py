@@ -15,7 +15,7 @@ from wetware.raft.core.messages import EMPTY_HARD_STATE, HardState, Snapshot
 from wetware.raft.log import snapshots
 from wetware.raft.log.errors import CorruptLogError
 from wetware.raft.log.index import EntryIndex
-from wetware.raft.log.records import Kind, Record, Stored
+from wetware.raft.log.records import Kind, Record, StoredRecord
 from wetware.raft.log.recovery import Recovery
 from wetware.raft.log.segments import (
     MARK_NAME,
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.log.files import FileSystem
 
-__all__ = ["Replayed", "hard_state_record", "replay", "snapshot_record"]
+__all__ = ["RecoveredLog", "hard_state_record", "replay", "snapshot_record"]
 
 
 def hard_state_record(state: HardState) -> Record:
@@ -47,7 +47,7 @@ def snapshot_record(kind: Kind, ref: SnapshotRef) -> Record:
 
 
 @dataclass(slots=True)
-class Replayed:
+class RecoveredLog:
     """The recovered state of a log, ready for further appends.
 
     Attributes:
@@ -69,7 +69,7 @@ class Replayed:
     next_snapshot: int = 1
 
 
-def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> Replayed:
+def replay(fs: FileSystem, *, segment_size: int, cache_size: int) -> RecoveredLog:
     """Read a log, or create one if there is none.
 
     Raises:
@@ -97,26 +97,26 @@ def _sequences(names: Sequence[str]) -> list[int]:
     return sorted(numbers)
 
 
-def _create(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int) -> Replayed:
+def _create(fs: FileSystem, names: Sequence[str], segment_size: int, cache_size: int) -> RecoveredLog:
     if any(name.endswith(SNAPSHOT_SUFFIX) for name in names):
-        raise CorruptLogError(segment_name(1), 0, "there is a snapshot, and every log file is missing")
+        raise CorruptLogError(segment_name(1), 0, "a snapshot exists, but every log file is missing")
     if MARK_NAME in names:
         # The mark is written once the first segment is durable. An empty one means a crash before that.
         mark = fs.open(MARK_NAME)
         try:
             if mark.size():
                 raise CorruptLogError(
-                    segment_name(1), 0, "something was acknowledged, and every log file is missing"
+                    segment_name(1), 0, "writes were acknowledged, but every log file is missing"
                 )
         finally:
             mark.close()
     segments = Segments.create(fs, [hard_state_record(EMPTY_HARD_STATE)], segment_size=segment_size)
-    return Replayed(segments, EntryIndex(0, 0, cache_size=cache_size))
+    return RecoveredLog(segments, EntryIndex(0, 0, cache_size=cache_size))
 
 
 def _read(
     fs: FileSystem, names: Sequence[str], numbers: Sequence[int], segment_size: int, cache_size: int
-) -> Replayed:
+) -> RecoveredLog:
     # Compaction removes the oldest files, and a crash may undo any of those removals. So use only the
     # consecutive run that ends with the newest segment. If that lacks anything, `finish` detects it.
     start = len(numbers) - 1
@@ -137,7 +137,7 @@ def _read(
         if unneeded or (name.endswith(SEGMENT_SUFFIX) and name < segment_name(numbers[start])):
             fs.remove(name)
     following = snapshots.next_sequence(names)
-    return Replayed(segments, index, machine.hard_state, ref, snapshot, recovery.cut, following)
+    return RecoveredLog(segments, index, machine.hard_state, ref, snapshot, recovery.cut, following)
 
 
 class _Replayer:
@@ -150,7 +150,7 @@ class _Replayer:
         self._cache_size = cache_size
         self._base_known = False  # whether the term before the first entry is known
 
-    def take(self, sequence: int, record: Stored) -> None:
+    def take(self, sequence: int, record: StoredRecord) -> None:
         match record.kind:
             case Kind.ENTRY:
                 self._take_entry(sequence, record)
@@ -168,10 +168,10 @@ class _Replayer:
                 raise CorruptLogError(
                     segment_name(sequence),
                     record.offset,
-                    f"a record of the unknown kind {record.kind}: is the log newer?",
+                    f"unknown record kind {record.kind}, possibly written by a newer version",
                 )
 
-    def _take_entry(self, sequence: int, record: Stored) -> None:
+    def _take_entry(self, sequence: int, record: StoredRecord) -> None:
         index = self.index
         if index is None or (not self._base_known and record.index <= index.before):
             # This is the first retained entry, or replaces it. Earlier ones were compacted away.
@@ -215,6 +215,6 @@ class _Replayer:
             raise CorruptLogError(
                 segment_name(sequence),
                 0,
-                f"the log ends with entry {index.last}, and entry {self.hard_state.commit} was committed",
+                f"the log ends with entry {index.last}, but entry {self.hard_state.commit} was committed",
             )
         return index

@@ -29,7 +29,7 @@ from wetware.raft.log.records import (
     Mark,
     Record,
     SegmentHeader,
-    Stored,
+    StoredRecord,
     encode_batch,
     read_record,
 )
@@ -155,7 +155,7 @@ class Segments:
         """The number of the newest segment."""
         return self._tail.newest
 
-    def read(self, place: Place, payload: int) -> Stored:
+    def read(self, place: Place, payload: int) -> StoredRecord:
         """Read the record at `place`, whose payload has `payload` bytes.
 
         Raises:
@@ -170,7 +170,7 @@ class Segments:
             raise disk_error(f"reading log file {name!r}", error) from error
         record = read_record(memoryview(data), 0, salt=self._tail.salts[sequence], offset=offset)
         if record is None or len(record.payload) != payload:
-            raise CorruptLogError(name, offset, "the record read back is not the one written")
+            raise CorruptLogError(name, offset, "the record on disk differs from the record that was written")
         return record
 
     def _file_of(self, sequence: int) -> File:
@@ -191,7 +191,9 @@ class Segments:
     def check(self) -> None:
         """Raise the error that stopped appending, if there was one."""
         if self._failed is not None:
-            raise type(self._failed)(f"the log takes no more appends since this failure: {self._failed}")
+            raise type(self._failed)(
+                f"the log accepts no more appends after an earlier failure: {self._failed}"
+            )
 
     def append(self, records: Sequence[Record], preamble: Callable[[], Sequence[Record]]) -> list[Place]:
         """Make a batch durable, and return the place of each of its records.

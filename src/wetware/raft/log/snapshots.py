@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 __all__ = ["SNAPSHOT_SUFFIX", "SnapshotFile", "SnapshotRef", "load", "next_sequence", "remove_others"]
 
 SNAPSHOT_SUFFIX = ".snapshot"
-_HEAD = struct.Struct("<8s16sQQI")
+_HEADER = struct.Struct("<8s16sQQI")
 _MAGIC = b"wwsnap\x00\x01"
 _CRC = struct.Struct("<I")
 _COUNTS = struct.Struct("<IIIIB")
@@ -110,7 +110,7 @@ class SnapshotFile:
         self.ref = SnapshotRef(sequence, 0, 0, snapshot.index, snapshot.term)
         self._fs = fs
         membership = encode_conf_state(snapshot.conf_state)
-        self._head = _HEAD.pack(_MAGIC, log_id, snapshot.term, snapshot.index, len(membership)) + membership
+        self._head = _HEADER.pack(_MAGIC, log_id, snapshot.term, snapshot.index, len(membership)) + membership
         self._file: File | None = None
         self._synced = 0
 
@@ -175,7 +175,7 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
     try:
         file = fs.open(ref.name)
     except FileNotFoundError:
-        raise CorruptLogError(ref.name, 0, "the snapshot that the log names is missing") from None
+        raise CorruptLogError(ref.name, 0, "the snapshot that the log references is missing") from None
     except OSError as error:
         raise disk_error("opening a snapshot", error) from error
     try:
@@ -184,10 +184,10 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
             raise CorruptLogError(
                 ref.name, min(size, ref.size), f"its length differs from the {ref.size} bytes written"
             )
-        head = file.read_at(0, _HEAD.size)
-        magic, owner, term, index, length = _HEAD.unpack(head)
-        membership = file.read_at(_HEAD.size, length)
-        start = _HEAD.size + len(membership)
+        head = file.read_at(0, _HEADER.size)
+        magic, owner, term, index, length = _HEADER.unpack(head)
+        membership = file.read_at(_HEADER.size, length)
+        start = _HEADER.size + len(membership)
         data = file.read_at(start, max(size - _CRC.size - start, 0))
         end = file.read_at(size - _CRC.size, _CRC.size)
     except OSError as error:
@@ -222,10 +222,10 @@ def next_sequence(names: Sequence[str]) -> int:
     Numbers are never reused, even if writing the snapshot's record failed. That record may still turn out to
     be on disk, and must then find its own file or none.
     """
-    return max(map(_number, names), default=0) + 1
+    return max(map(_sequence_of, names), default=0) + 1
 
 
-def _number(name: str) -> int:
+def _sequence_of(name: str) -> int:
     stem = name.removesuffix(SNAPSHOT_SUFFIX)
     try:
         return int(stem, 16) if stem != name else 0

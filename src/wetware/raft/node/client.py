@@ -56,7 +56,7 @@ class RaftClient:
         attempt: float = 3.0,
     ) -> None:
         if not members:
-            raise LocalError("a client needs at least one member to ask")
+            raise LocalError("no members were given: a client needs at least one")
         self._members = members
         self._timeout = timeout
         self._attempt = attempt
@@ -114,7 +114,7 @@ class RaftClient:
             raise RefusedByMachineError(result.decode("utf-8", "replace"))
         self._session = None
         raise SessionExpiredError(
-            "the group does not know this client any more: whether the command took effect is not known"
+            "the client session has expired, so it is unknown whether the command took effect"
         )
 
     async def get(self, key: bytes, *, timeout: float | None = None) -> bytes | None:

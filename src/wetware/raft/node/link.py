@@ -137,10 +137,10 @@ class Link:
         if self._port is not port:
             return
         self._watch = None
-        just_found = self._just_found()
+        just_found = self._was_just_connected()
         self._drop()
         if just_found:
-            self._error = BrokenError(f"member {self.peer} was gone when it was found")
+            self._error = BrokenError(f"member {self.peer} disconnected right after the lookup")
             self._waiting.set()  # makes the task back off and retry, even if no message is queued
             self._disconnected(self.peer)
             return
@@ -149,7 +149,7 @@ class Link:
         except WetwareError:
             self._disconnected(self.peer)
 
-    def _just_found(self) -> bool:
+    def _was_just_connected(self) -> bool:
         return asyncio.get_running_loop().time() < self._since + _MIN_BACKOFF_SECONDS
 
     async def run(self) -> None:
@@ -161,7 +161,7 @@ class Link:
                 self._busy = True
                 try:
                     await self._send()
-                    if not self._just_found():
+                    if not self._was_just_connected():
                         self._pause = _MIN_BACKOFF_SECONDS
                 except WetwareError as error:
                     await self._failed(error)
@@ -202,7 +202,7 @@ class Link:
             outbox.clear()
         self._outbound.lost(self.peer)
         if isinstance(error, BrokenError | ClosedError):
-            known = self._port is not None and not self._just_found()
+            known = self._port is not None and not self._was_just_connected()
             self._drop()
             if known:
                 try:
@@ -212,7 +212,7 @@ class Link:
                 else:
                     return
         else:
-            log.warning("member %d did not take a message: %s", self.peer, error)
+            log.warning("member %d did not accept a message: %s", self.peer, error)
         await asyncio.sleep(self._pause)
         self._pause = min(2 * self._pause, _MAX_BACKOFF_SECONDS)
 

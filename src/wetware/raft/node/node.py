@@ -225,7 +225,7 @@ class Node(Receiving):
         member = self.member
         target = to or (member.best_successor() if member.leads() else self.id)
         if target == NOBODY:
-            raise LocalError("there is no other voter")
+            raise LocalError("cannot transfer leadership: there is no other voter")
         deadline = self._deadline(timeout)
         if not member.leads():
             # otherwise a deposed leader could be mistaken for the current one
@@ -235,7 +235,7 @@ class Node(Receiving):
             self._check_running()
             if left <= 0:
                 raise BrokenError(
-                    f"member {target} does not lead yet; see whether it is a voter and can be reached"
+                    f"member {target} has not become the leader; check that it is a reachable voter"
                 )
             if member.core.lead != NOBODY:
                 with contextlib.suppress(DroppedError):
@@ -261,6 +261,8 @@ class Node(Receiving):
         while (lead := self.member.core.lead) == NOBODY:
             left = deadline - self._loop.time()
             if left <= 0:
-                raise BrokenError("no leader was elected in time: see whether a majority of the voters runs")
+                raise BrokenError(
+                    "no leader was elected in time: check that a majority of the voters is running"
+                )
             await self._leader_change(left)
         return lead

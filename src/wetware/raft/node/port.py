@@ -33,7 +33,7 @@ __all__ = ["GOALS", "CapabilityPort"]
 GOALS: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal.GONE: WireGoal.GONE}
 
 
-class _Sent:
+class _InFlightBatch:
     """A batch in flight to a member; see `Sending`.
 
     Args:
@@ -85,16 +85,16 @@ class CapabilityPort:
 
     def send(self, batch: bytes) -> Sending:
         """See `PeerPort.send`."""
-        return _Sent(self._now.send(msg=batch, takes_answer=True), self._answered)
+        return _InFlightBatch(self._now.send(msg=batch, takes_answer=True), self._answered)
 
     async def send_snapshot(self, head: bytes, data: bytes) -> None:
         """See `PeerPort.send_snapshot`; a streaming call's window is the flow control."""
         sink = self._raft.snapshot(head=head).sink
         for piece in chunks(data, self._options.chunk_size):
-            await self._in_time(sink.write(data=piece))
-        await self._in_time(sink.done())
+            await self._with_timeout(sink.write(data=piece))
+        await self._with_timeout(sink.done())
 
-    async def _in_time(self, call: Awaitable[Any]) -> None:
+    async def _with_timeout(self, call: Awaitable[Any]) -> None:
         try:
             async with asyncio.timeout(self._options.send_timeout):
                 await call

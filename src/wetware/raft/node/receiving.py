@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.raft.core import FORWARDED, NOBODY
 from wetware.raft.core.errors import DroppedError, LostEntriesError, ProtocolError
 from wetware.raft.node.core.codec import decode_batch, decode_snapshot_head
-from wetware.raft.node.core.transfer import Incoming
+from wetware.raft.node.core.transfer import IncomingTransfers
 from wetware.raft.node.errors import NodeFailedError
 from wetware.raft.node.running import Running
 
@@ -34,7 +34,9 @@ class Receiving(Running):
         super().__init__(*arguments, **settings)
         self.lost_entries = False
         """Whether a leader has shown that this member's log lacks entries that it had acknowledged."""
-        self._incoming = Incoming(max_size=self.options.max_snapshot_size, max_transfers=_MAX_TRANSFERS)
+        self._incoming = IncomingTransfers(
+            max_size=self.options.max_snapshot_size, max_transfers=_MAX_TRANSFERS
+        )
 
     def receive(self, batch: bytes | memoryview, sender: int | None = None) -> int:
         """Handle a batch of messages from a peer.
@@ -55,7 +57,7 @@ class Receiving(Running):
         if self._paused:
             return NOBODY
         messages = decode_batch(batch, self.id, sender)
-        self._safely(lambda: self.member.receive(messages))
+        self._run_peer_work(lambda: self.member.receive(messages))
         return messages[0].from_ if messages and messages[0].type not in FORWARDED else NOBODY
 
     def receive_snapshot(self, head: bytes | memoryview, sender: int | None = None) -> Assembly:
@@ -78,9 +80,9 @@ class Receiving(Running):
         message = assembly.done()
         self._check_running()
         if not self._paused:
-            self._safely(lambda: self.member.receive([message]))
+            self._run_peer_work(lambda: self.member.receive([message]))
 
-    def _safely(self, work: Callable[[], None]) -> None:
+    def _run_peer_work(self, work: Callable[[], None]) -> None:
         """Run work triggered by a peer. An unexpected error stops this member, and is not sent to the peer.
 
         Raises:

@@ -92,7 +92,7 @@ class Running:
         self._store: Store = MemoryLog() if store is None else store
         if founders and not self._store.last_index():
             if node_id not in founders:
-                raise LocalError(f"member {node_id} is not among the founders; give it none, and add it")
+                raise LocalError(f"member {node_id} is not a founder; start it without founders, then add it")
             self._found(founders)
         self.member = Member(
             node_id,
@@ -138,7 +138,9 @@ class Running:
             LocalError: the member was already started.
         """
         if self._main is not None:
-            raise LocalError("the member was started already; make another one on the same log after a stop")
+            raise LocalError(
+                "the member was already started; to restart, create a new member on the same log"
+            )
         started = asyncio.Event()
         self._main = asyncio.create_task(self._run(started), name=f"raft member {self.id}")
         await started.wait()
@@ -191,7 +193,7 @@ class Running:
         try:
             async with asyncio.TaskGroup() as group:
                 self._group = group
-                self._spawn(self._ticking)
+                self._spawn(self._tick_loop)
                 started.set()
                 if self.member.conf_state.voters == (self.id,):
                     self.member.core.campaign()  # the only voter need not wait for an election timeout
@@ -215,10 +217,10 @@ class Running:
             self._ended = True
             self.member.stop()
             self._answer_batches()
-            self._give_outcomes()
+            self._deliver_outcomes()
             self._wake_leader_waiters()
 
-    async def _guarded(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    async def _run_guarded(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         try:
             await work()
         except (Exception, SystemExit) as error:  # noqa: BLE001 - invariant 3
@@ -228,18 +230,18 @@ class Running:
         if self._ended:
             return
         self._ended = True
-        log.error("member %d cannot go on", self.id, exc_info=error)
+        log.error("member %d stopped after an error", self.id, exc_info=error)
         self.failure = NodeFailedError(f"member {self.id} has failed: {error}; fix that and restart it")
         self.failure.__cause__ = error
         self.member.fail()
         self._answer_batches()
-        self._give_outcomes()
+        self._deliver_outcomes()
         self._wake_leader_waiters()
         self._stop.set()
 
     def _spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
         assert self._group is not None, "only a running member has work"
-        task = self._group.create_task(self._guarded(work))
+        task = self._group.create_task(self._run_guarded(work))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
@@ -275,7 +277,7 @@ class Running:
             if member.leadership is not self._leadership:
                 self._leadership = member.leadership
                 self._wake_leader_waiters()
-            self._give_outcomes()
+            self._deliver_outcomes()
         except (Exception, SystemExit) as error:  # noqa: BLE001 - invariant 3
             self._fail(error)
         else:
@@ -308,7 +310,7 @@ class Running:
                 break
         return True
 
-    def _give_outcomes(self) -> None:
+    def _deliver_outcomes(self) -> None:
         outcomes = self.member.take_outcomes()
         if not outcomes:
             return
@@ -324,7 +326,7 @@ class Running:
     def _answers_leave(self) -> None:
         """Hook that is called after callers were answered, to flush the responses."""
 
-    async def _ticking(self) -> None:
+    async def _tick_loop(self) -> None:
         loop, tick = self._loop, self.options.tick
         every_tick = self.options.read_mode is ReadMode.LEASE
         due = loop.time() + tick
@@ -381,9 +383,9 @@ class Running:
             return  # an early alarm is harmless
         if alarm is not None:
             alarm.cancel()
-        self._alarm = self._loop.call_at(due, self._is_due)
+        self._alarm = self._loop.call_at(due, self._on_alarm)
 
-    def _is_due(self) -> None:
+    def _on_alarm(self) -> None:
         self._alarm = None
         self._stir()
 
@@ -410,7 +412,7 @@ class Running:
         if self.failure is not None:
             raise NodeFailedError(f"member {self.id} has failed; ask another one")
         if self._ended or self._group is None:
-            raise StoppedError(f"member {self.id} does not run; ask another one")
+            raise StoppedError(f"member {self.id} is not running; ask another one")
 
     def _deadline(self, timeout: float | None) -> float:
         return self._loop.time() + (self.options.timeout if timeout is None else timeout)

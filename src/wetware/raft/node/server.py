@@ -173,7 +173,7 @@ class ClientServer(Raft_Server):
 
 
 def _not_granted() -> WetwareError:
-    return UnimplementedError("this capability is a client's: it can put, get and look")
+    return UnimplementedError("a client capability allows only puts, gets and status queries")
 
 
 class PeerServer(ClientServer):

@@ -108,16 +108,16 @@ class _MemorySnapshot:
 
     def __init__(self, snapshot: Snapshot) -> None:
         self.snapshot = snapshot
-        self._pieces: list[bytes | memoryview] = []
+        self._chunks: list[bytes | memoryview] = []
 
     def write(self, data: bytes | memoryview) -> None:
-        self._pieces.append(data)
+        self._chunks.append(data)
 
     def finish(self) -> None:
-        self.snapshot = self.snapshot._replace(data=b"".join(self._pieces))
+        self.snapshot = self.snapshot._replace(data=b"".join(self._chunks))
 
     def abandon(self) -> None:
-        self._pieces.clear()
+        self._chunks.clear()
 
 
 class MemoryLog(MemoryStorage):
@@ -158,7 +158,7 @@ class MemoryLog(MemoryStorage):
 
     def _check_newer(self, index: int) -> None:
         if index <= self.snapshot_index:
-            raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is held already")
+            raise SnapshotOutOfDateError(f"a snapshot at {self.snapshot_index} is already stored")
 
     def flush(self, step: Any) -> None:
         """Do nothing: this log is not durable."""

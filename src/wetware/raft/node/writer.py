@@ -67,7 +67,7 @@ class Writer:
         self._latency = WriteLatency()
         self._thread: LogThread | None = None
         self.busy = False
-        self._overdue: asyncio.TimerHandle | None = None
+        self._slow_write_timer: asyncio.TimerHandle | None = None
         self._last_warning = -math.inf
         if _THREADS and not in_memory:
             from wetware.raft.node.log_thread import LogThread  # there are no threads in guests
@@ -94,7 +94,7 @@ class Writer:
         self.busy = True
         if job.size < math.inf:
             seconds = SLOW + job.size // _MIN_BYTES_PER_SECOND
-            self._overdue = self._loop.call_later(seconds, self._warn_slow, seconds)
+            self._slow_write_timer = self._loop.call_later(seconds, self._warn_slow, seconds)
         self._thread.submit(job)
         return False
 
@@ -109,14 +109,14 @@ class Writer:
 
     def _thread_has_written(self, job: WriteJob, seconds: float, error: Exception | None) -> None:
         self._latency.took(seconds)
-        if self._overdue is not None:
-            self._overdue.cancel()
+        if self._slow_write_timer is not None:
+            self._slow_write_timer.cancel()
         self.busy = False
         self._done(job, error)
 
     def close(self) -> None:
         """Wait for the thread's last write."""
-        if self._overdue is not None:
-            self._overdue.cancel()
+        if self._slow_write_timer is not None:
+            self._slow_write_timer.cancel()
         if self._thread is not None:
             self._thread.close()

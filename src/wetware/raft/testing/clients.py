@@ -84,7 +84,7 @@ class Client:
         self._sequence = 0
         self._attempt = 0
         self._values = 0
-        self._given: tuple[str | None, ...] | None = None
+        self._operation_input: tuple[str | None, ...] | None = None
         self._key = ""
         self._called = 0
         self._target = 0
@@ -94,34 +94,34 @@ class Client:
     @property
     def idle(self) -> bool:
         """Whether no operation is in progress."""
-        return self._given is None
+        return self._operation_input is None
 
     def begin(self) -> None:
         """Start the next operation, unless one is in progress or the run is ending."""
         world = self._world
-        if world.ending or self._given is not None:
+        if world.ending or self._operation_input is not None:
             return
         self._key = f"k{world.below(world.options.keys)}"
         self._values += 1
         value = f"{self._number}.{self._values}"
         dice = world.below(10)
         if dice < 5:
-            self._given = ("get",)
+            self._operation_input = ("get",)
         elif dice < 8:
-            self._given = ("put", value)
+            self._operation_input = ("put", value)
         else:
-            self._given = ("cas", self._seen, value)
+            self._operation_input = ("cas", self._seen, value)
         if dice >= 5 and self._session is not None:
             self._sequence = self._session.next()
         self._called = world.step
-        self._try()
+        self._send_attempt()
 
-    def _try(self) -> None:
+    def _send_attempt(self) -> None:
         """Send an attempt, to the same node as last time if that responded."""
         world = self._world
         self._attempt += 1
         attempt = self._attempt
-        given, session = self._given, self._session
+        given, session = self._operation_input, self._session
         assert given is not None, "there is something to ask"
         within, opens = None, False
         if given[0] != "get" and self._in_sessions:
@@ -137,17 +137,17 @@ class Client:
         world.at(300 + world.below(900), self._give_up, attempt)
 
     def _give_up(self, attempt: int) -> None:
-        if attempt != self._attempt or self._given is None:
+        if attempt != self._attempt or self._operation_input is None:
             return
         self._target = 0
-        if self._in_sessions or self._given[0] == "get":
-            self._try()
+        if self._in_sessions or self._operation_input[0] == "get":
+            self._send_attempt()
         else:
             self._record(None, None)
 
     def hear(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
         """Handle a response."""
-        if request.attempt != self._attempt or self._given is None:
+        if request.attempt != self._attempt or self._operation_input is None:
             return
         if isinstance(answer, OutcomeUnknownError) and not self._in_sessions:
             self._record(None, None)
@@ -165,11 +165,11 @@ class Client:
             case Verdict.OPENED:
                 self._session = ClientSession(answer.session)
                 self._sequence = self._session.next()
-                self._try()
+                self._send_attempt()
             case Verdict.DONE:
                 if self._session is not None:
                     self._session.answered(answer.sequence)
-                self._finish(decode_value(answer.result) if self._given[0] == "cas" else None)
+                self._finish(decode_value(answer.result) if self._operation_input[0] == "cas" else None)
             case Verdict.EXPIRED:
                 # The outcome is unknown, so the operation is recorded without a return.
                 self._world.count["sessions expired"] += 1
@@ -184,13 +184,15 @@ class Client:
         self._record(output, self._world.step)
 
     def _record(self, output: str | bool | None, returned: int | None) -> None:
-        assert self._given is not None, "there was something asked"
-        self.history.append(Operation(self._number, self._key, self._given, output, self._called, returned))
-        self._given = None
+        assert self._operation_input is not None, "there was something asked"
+        self.history.append(
+            Operation(self._number, self._key, self._operation_input, output, self._called, returned)
+        )
+        self._operation_input = None
         self._world.at(1 + self._world.below(self._world.options.think), self.begin)
 
     def unfinished(self) -> list[Operation]:
         """Return the operation that is still in progress, if any."""
-        if self._given is None:
+        if self._operation_input is None:
             return []
-        return [Operation(self._number, self._key, self._given, None, self._called, None)]
+        return [Operation(self._number, self._key, self._operation_input, None, self._called, None)]

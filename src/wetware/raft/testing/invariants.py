@@ -125,7 +125,7 @@ class Invariants:
         """Check a node's state after it has applied an index."""
         if self._states.setdefault(index, state) != state:
             raise ViolationError(
-                f"state-machine safety: node {node_id} has another state at index {index} than others"
+                f"state-machine safety: node {node_id} differs from other nodes at index {index}"
             )
 
     def changes(self, node_id: int, index: int, before: ConfState, after: ConfState) -> bool:
@@ -163,7 +163,7 @@ class Invariants:
             broken = message.term > stored.term
         if broken:
             raise ViolationError(
-                f"promises: {message} leaves where {stored} and entry {last_index} are on disk"
+                f"promises: {message} was sent while only {stored} and entry {last_index} were on disk"
             )
 
 

@@ -99,7 +99,7 @@ class Register:
             case ("cas", old, new):
                 done = state == old
                 return operation.returned is None or operation.output == done, new if done else state
-        raise LocalError(f"a register knows no operation {operation.input!r}: use get, put or cas")
+        raise LocalError(f"unknown register operation {operation.input!r}: use get, put or cas")
 
     def reads(self, operation: Operation) -> bool:
         """Return whether the operation is a `get`, or a `cas` that is known to have failed."""
@@ -223,7 +223,7 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
             else:
                 if places >= limit:
                     raise LimitError(
-                        f"no answer within {limit} places of the search for key {key!r}: raise `limit`, or "
+                        f"no result within {limit} search states for key {key!r}: raise `limit`, or "
                         f"record fewer operations that overlap",
                         limit="limit",
                         used=places,

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.node.machine import Item
 
-__all__ = ["KeyValues", "Later", "decode_value", "encode_command"]
+__all__ = ["DeferredResult", "KeyValues", "decode_value", "encode_command"]
 
 T = TypeVar("T")
 _NOTHING = "-"
@@ -26,7 +26,7 @@ def decode_value(data: bytes) -> str | bool | None:
     return {b"yes": True, b"no": False, b"": None}.get(data, data.decode())
 
 
-class Later(Generic[T]):
+class DeferredResult(Generic[T]):
     """The result of an asynchronous method. The work is done when it is awaited."""
 
     def __init__(self, work: Callable[[], T]) -> None:
@@ -49,9 +49,9 @@ class KeyValues:
         self._waits = waits
         self.values: dict[str, str] = {}
 
-    def apply(self, item: Item) -> bytes | Later[bytes]:
+    def apply(self, item: Item) -> bytes | DeferredResult[bytes]:
         """Apply a command made by `encode_command`."""
-        return Later(lambda: self._execute(item)) if self._waits() else self._execute(item)
+        return DeferredResult(lambda: self._execute(item)) if self._waits() else self._execute(item)
 
     def _execute(self, item: Item) -> bytes:
         key = item.key.decode()
@@ -74,10 +74,10 @@ class KeyValues:
         """Return all keys and values."""
         return [(key.encode(), value.encode()) for key, value in self.values.items()]
 
-    def snapshot(self) -> bytes | Iterator[bytes] | Later[bytes]:
+    def snapshot(self) -> bytes | Iterator[bytes] | DeferredResult[bytes]:
         """Return the state in a deterministic order, whole or in chunks."""
         if self._waits():
-            return Later(self.state)
+            return DeferredResult(self.state)
         state = self.state()
         return (state[at : at + _CHUNK_BYTES] for at in range(0, len(state), _CHUNK_BYTES))
 
@@ -85,10 +85,10 @@ class KeyValues:
         """Like `snapshot`, but always synchronous and whole."""
         return "\0".join(part for item in sorted(self.values.items()) for part in item).encode()
 
-    def restore(self, data: bytes) -> Later[None] | None:
+    def restore(self, data: bytes) -> DeferredResult[None] | None:
         """Restore the state that `snapshot` returned."""
         if self._waits():
-            return Later(lambda: self._restore(data))
+            return DeferredResult(lambda: self._restore(data))
         self._restore(data)
         return None
 

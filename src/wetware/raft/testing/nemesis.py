@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Nemesis"]
 
-MOST_MEMBERS = 7
-MOST_VOTERS = 5
+MAX_MEMBERS = 7
+MAX_VOTERS = 5
 _GOALS = {
     ChangeType.ADD_VOTER: Goal.VOTER,
     ChangeType.ADD_LEARNER: Goal.LEARNER,
@@ -275,11 +275,11 @@ class Nemesis:
         world = self._world
         voters, learners = now.voters, now.learners
         dice = world.below(10)
-        if dice < 4 and len(voters) + len(learners) < MOST_MEMBERS:
+        if dice < 4 and len(voters) + len(learners) < MAX_MEMBERS:
             return Change(ChangeType.ADD_LEARNER, world.fresh_id())
-        if dice < 5 and len(voters) < MOST_VOTERS:
+        if dice < 5 and len(voters) < MAX_VOTERS:
             return Change(ChangeType.ADD_VOTER, world.fresh_id())
-        if dice < 7 and learners and len(voters) < MOST_VOTERS:
+        if dice < 7 and learners and len(voters) < MAX_VOTERS:
             return Change(ChangeType.ADD_VOTER, learners[world.below(len(learners))])
         if dice < 8 and len(voters) > 1:
             return Change(ChangeType.ADD_LEARNER, voters[world.below(len(voters))])

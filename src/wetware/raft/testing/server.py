@@ -33,9 +33,9 @@ if TYPE_CHECKING:
     from wetware.raft.testing.options import Options
     from wetware.raft.testing.simulation import Simulation
 
-__all__ = ["SECONDS", "Server"]
+__all__ = ["TIME_UNIT_SECONDS", "Server"]
 
-SECONDS = 0.0005
+TIME_UNIT_SECONDS = 0.0005
 """The simulation's time unit, a hundredth of a tick, in seconds."""
 _ENTRY_BYTES = 100
 """The approximate size of an entry, for converting snapshot intervals to bytes."""
@@ -138,7 +138,9 @@ class Server:
             )
         except CorruptLogError as error:
             if not self.damaged:
-                raise ViolationError(f"node {self.id} finds damage where none was done: {error}") from error
+                raise ViolationError(
+                    f"node {self.id} reports damage that was not injected: {error}"
+                ) from error
             world.note(f"n{self.id} refuses its damaged log: {error.file} at {error.offset}")
             self.lost = True
             world.count["damaged logs refused"] += 1
@@ -218,7 +220,7 @@ class Server:
         for event in backlog:
             event()
 
-    def _runs(self, life: int, event: Callable[[], object]) -> bool:
+    def _can_run_now(self, life: int, event: Callable[[], object]) -> bool:
         """Return whether an event for this incarnation of the process can run now.
 
         While the process is paused, the event is deferred.
@@ -279,12 +281,12 @@ class Server:
 
     def receive(self, batch: bytes, sender: int) -> None:
         """Handle a batch of messages."""
-        if self._runs(self.life, lambda: self.receive(batch, sender)):
+        if self._can_run_now(self.life, lambda: self.receive(batch, sender)):
             self._do(lambda member: self._take(member, decode_batch(batch, self.id, sender)))
 
     def receive_snapshot(self, message: Message) -> None:
         """Handle a snapshot."""
-        if self._runs(self.life, lambda: self.receive_snapshot(message)):
+        if self._can_run_now(self.life, lambda: self.receive_snapshot(message)):
             self._do(lambda member: self._take(member, [message]))
 
     def _take(self, member: ObservedMember, messages: Sequence[Message]) -> None:
@@ -295,22 +297,22 @@ class Server:
 
     def lost_message(self, life: int, peer: int) -> None:
         """Handle the transport's report that a message to a peer was lost."""
-        if self._runs(life, lambda: self.lost_message(life, peer)):
+        if self._can_run_now(life, lambda: self.lost_message(life, peer)):
             self._do(lambda member: member.outbound.lost(peer))
 
     def disconnected(self, life: int, peer: int) -> None:
         """Handle the transport's report that a peer is disconnected and cannot be reached."""
-        if self._runs(life, lambda: self.disconnected(life, peer)):
+        if self._can_run_now(life, lambda: self.disconnected(life, peer)):
             self._do(lambda member: member.disconnected(peer))
 
     def snapshot_sent(self, life: int, peer: int, *, ok: bool) -> None:
         """Handle the transport's report on whether a snapshot has arrived."""
-        if self._runs(life, lambda: self.snapshot_sent(life, peer, ok=ok)):
+        if self._can_run_now(life, lambda: self.snapshot_sent(life, peer, ok=ok)):
             self._do(lambda member: member.snapshot_sent(peer, ok=ok))
 
     def request(self, request: Request) -> None:
         """Handle a client's request."""
-        if not self._runs(self.life, lambda: self.request(request)):
+        if not self._can_run_now(self.life, lambda: self.request(request)):
             return
         life, world = self.life, self.world
 
@@ -322,7 +324,7 @@ class Server:
 
         def ask(member: ObservedMember) -> None:
             try:
-                request.ask(member, answer, world.seconds + request.patience * SECONDS)
+                request.ask(member, answer, world.seconds + request.patience * TIME_UNIT_SECONDS)
             except WetwareError as error:
                 if isinstance(error, InternalError):
                     raise
@@ -343,7 +345,7 @@ class Server:
         """Run one turn. Return True if there was nothing to do."""
         if not self._scheduled:
             return True
-        if self._runs(life, lambda: self._turn(life)):
+        if self._can_run_now(life, lambda: self._turn(life)):
             self._do(self._work)
             self._scheduled = False
         return None
@@ -358,7 +360,7 @@ class Server:
                 continue
             if self._applying or not member.has_applies:
                 break
-            self._go_on(member.applying())
+            self._continue_applying(member.applying())
         self._set_alarm(member)
         for token, result in member.take_outcomes():
             if token is not None:
@@ -382,11 +384,11 @@ class Server:
         due = member.due
         if due is not None and due != self._alarm:
             self._alarm = due
-            self.world.at(int((due - self.world.seconds) / SECONDS) + 2, self._ring, self.life)
+            self.world.at(int((due - self.world.seconds) / TIME_UNIT_SECONDS) + 2, self._ring, self.life)
 
     def _ring(self, life: int) -> None:
         self._alarm = None
-        if self._runs(life, lambda: self._ring(life)):
+        if self._can_run_now(life, lambda: self._ring(life)):
             self.touched()
 
     # writing
@@ -406,18 +408,20 @@ class Server:
 
     def _write(self, life: int, job: WriteJob) -> None:
         """Perform a write as the thread would. The member is notified later."""
-        if self._runs(life, lambda: self._write(life, job)):
+        if self._can_run_now(life, lambda: self._write(life, job)):
             self._do(lambda _: job.run())
             self.world.at(self.world.below(10) + 1, self._written, life, job)
 
     def _written(self, life: int, job: WriteJob) -> None:
-        if self._runs(life, lambda: self._written(life, job)):
+        if self._can_run_now(life, lambda: self._written(life, job)):
             self._writing = False
             self._do(lambda member: member.written(job))
 
     # applying
 
-    def _go_on(self, applying: Generator[Awaitable[Any], Any, None], value: object = None) -> None:
+    def _continue_applying(
+        self, applying: Generator[Awaitable[Any], Any, None], value: object = None
+    ) -> None:
         """Run the state machine until it awaits something."""
         try:
             waits = applying.send(value)
@@ -425,17 +429,17 @@ class Server:
             self._applying = False
         else:
             self._applying = True
-            self.world.at(self.world.below(60) + 1, self._waited, self.life, applying, waits)
+            self.world.at(self.world.below(60) + 1, self._on_awaited, self.life, applying, waits)
 
-    def _waited(
+    def _on_awaited(
         self, life: int, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]
     ) -> None:
-        if self._runs(life, lambda: self._waited(life, applying, waits)):
+        if self._can_run_now(life, lambda: self._on_awaited(life, applying, waits)):
             try:
                 next(waits.__await__())
             except StopIteration as done:
                 value = done.value
-                self._do(lambda _: self._go_on(applying, value))
+                self._do(lambda _: self._continue_applying(applying, value))
 
     # checks
 
@@ -446,7 +450,7 @@ class Server:
             return
         committed, seen = node.committed, self._commit_seen
         if committed < seen:
-            raise ViolationError(f"node {self.id} takes its commit index back from {seen} to {committed}")
+            raise ViolationError(f"node {self.id} decreased its commit index from {seen} to {committed}")
         self._commit_seen = committed
         log = node._raft.log  # noqa: SLF001 - the check looks at what no interface shows
         if committed > seen:
@@ -480,10 +484,10 @@ class Server:
             return False
         count, deadline = self.world.count, self.world.seconds + 2.0
 
-        def told(result: object) -> None:
+        def on_result(result: object) -> None:
             count["goals reached" if result is None else "goals not reached"] += 1
 
-        self._do(lambda member: member.change(told, node_id, goal, deadline))
+        self._do(lambda member: member.change(on_result, node_id, goal, deadline))
         return True
 
     def ask(self, what: Callable[[RawNode], object]) -> bool:

@@ -32,7 +32,7 @@ from wetware.raft.testing.linearizability import check_register
 from wetware.raft.testing.nemesis import Nemesis
 from wetware.raft.testing.network import Network
 from wetware.raft.testing.options import Options
-from wetware.raft.testing.server import SECONDS, Server
+from wetware.raft.testing.server import TIME_UNIT_SECONDS, Server
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -136,7 +136,7 @@ class Simulation:
     @property
     def seconds(self) -> float:
         """The current time in seconds, as members see it."""
-        return self._now * SECONDS
+        return self._now * TIME_UNIT_SECONDS
 
     @property
     def events(self) -> int:
@@ -293,9 +293,9 @@ class Simulation:
         Clients reach every node, and a node that is down does not hear them.
         """
         if not self.chance(self.network.loss):
-            self.at(1 + self.below(20), self._asked, node_id, request)
+            self.at(1 + self.below(20), self._request_arrives, node_id, request)
 
-    def _asked(self, node_id: int, request: Request) -> None:
+    def _request_arrives(self, node_id: int, request: Request) -> None:
         self.servers[node_id].request(request)
 
     def answer(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
@@ -330,7 +330,7 @@ class Simulation:
         try:
             while self.step < self.steps:
                 self._take_step()
-            self._come_to_rest()
+            self._converge()
         except ViolationError as error:
             raise self.failure(str(error)) from error
         except SimulationFailure:
@@ -346,7 +346,7 @@ class Simulation:
         if event(*arguments) is True:
             self.step -= 1
 
-    def _come_to_rest(self) -> None:
+    def _converge(self) -> None:
         self.note("heal for good")
         self.ending = True
         self.network.heal()
@@ -358,10 +358,11 @@ class Simulation:
             server.restart()
         limit = self._now + CONVERGENCE_TIMEOUT
         checked = 0
-        while self._unrest():
+        while self._convergence_problem():
             if self._now > limit:
                 raise self.failure(
-                    f"liveness: healed {CONVERGENCE_TIMEOUT // 100} ticks ago, and still {self._unrest()}"
+                    f"liveness: healed {CONVERGENCE_TIMEOUT // 100} ticks ago, "
+                    f"but {self._convergence_problem()}"
                 )
             checked += 1
             if checked % 200 == 0:
@@ -375,7 +376,7 @@ class Simulation:
         membership = self.membership
         return [self.servers[node_id] for group in membership[:3] for node_id in group]
 
-    def _unrest(self) -> str:
+    def _convergence_problem(self) -> str:
         """Return why the group has not converged yet, or "" if it has."""
         if not all(client.idle for client in self._clients):
             return "a client waits for its answer"
@@ -393,7 +394,7 @@ class Simulation:
                 return f"node {server.id} has applied {server.applied}, the leader {leader.applied}"
         states = {server.state() for server in members}
         if len(states) > 1:
-            raise self.failure("state-machine safety: members have applied the same entries and differ")
+            raise self.failure("state-machine safety: members applied the same entries but differ")
         return ""
 
     def _check_histories(self) -> None:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["Agenda"]
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     """The default `wake`: the owner of the vat calls `run` itself."""
 
 
@@ -36,7 +36,7 @@ class Agenda:
 
     __slots__ = ("busy", "due", "wake")
 
-    def __init__(self, wake: Callable[[], None] = _nothing) -> None:
+    def __init__(self, wake: Callable[[], None] = _do_nothing) -> None:
         self.due: deque[tuple[Callable[[Any], object], Any]] = deque()
         self.busy = False
         self.wake = wake

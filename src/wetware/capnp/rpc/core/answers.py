@@ -161,7 +161,7 @@ class AnswerEntry:
             del answers.entries[self.id]
 
     def points_home(self, path: Path) -> Descriptor | None:
-        """Return the descriptor sent for `path` if it names one of the caller's own capabilities."""
+        """Return the descriptor sent for `path` if the caller hosts that capability, or else None."""
         if self.tail is not None:
             return (RECEIVER_ANSWER, self.tail.id, path)
         if self.content is None:
@@ -172,8 +172,8 @@ class AnswerEntry:
             return None
         if index is None or index >= len(self.descriptors):
             return None
-        told = self.descriptors[index]
-        return told if told[0] in (RECEIVER_HOSTED, RECEIVER_ANSWER) else None
+        descriptor = self.descriptors[index]
+        return descriptor if descriptor[0] in (RECEIVER_HOSTED, RECEIVER_ANSWER) else None
 
 
 class Answers:
@@ -298,14 +298,14 @@ class Answers:
             return self._connection.exports.get(number)
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
-            return _gone()
+            return _missing_answer_cap()
         return entry.answer.pipe(path)
 
     def pipelined(self, number: int, path: Path) -> Cap:
         """Return the capability that a `receiverAnswer` descriptor names."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
-            return _gone()
+            return _missing_answer_cap()
         return entry.answer.pipeline(path)
 
     def take(self, number: int) -> Answer:
@@ -351,5 +351,5 @@ class Answers:
         return None
 
 
-def _gone() -> Cap:
-    return BrokenCap(FailedError("pipelined on an answer that is finished or holds no capabilities"))
+def _missing_answer_cap() -> Cap:
+    return BrokenCap(FailedError("cannot pipeline on an answer that is finished or has no capabilities"))

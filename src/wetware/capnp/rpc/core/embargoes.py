@@ -65,19 +65,19 @@ class Embargoes:
         """Handle the peer's `Disembargo` request. Reply once all calls to `target` have been sent back."""
         connection = self._connection
         where, path = target
-        told: Descriptor | None
+        descriptor: Descriptor | None
         if path is None:
             cap = connection.exports.get(where)
-            told = connection.exports.points_home(where)
+            descriptor = connection.exports.points_home(where)
         else:
             entry = connection.answers.entries.get(where)
             if entry is None or entry.answer is None:
                 raise ProtocolError(f"the disembargo is addressed to answer {where}, which does not exist")
-            told = entry.points_home(path)
+            descriptor = entry.points_home(path)
             cap = entry.answer.pipe(path)
-        if told is None:
+        if descriptor is None:
             raise ProtocolError("the disembargo target does not resolve back to its sender")
-        self._reflect((cap, told, number))
+        self._reflect((cap, descriptor, number))
 
     def _reflect(self, what: tuple[Cap, Descriptor, int]) -> None:
         connection = self._connection

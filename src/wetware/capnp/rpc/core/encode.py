@@ -79,9 +79,9 @@ class Encoder:
 
     __slots__ = (
         "_answers_bytes",
+        "_bytes_taken",
         "_limit",
-        "_small",
-        "_taken",
+        "_small_message_bytes",
         "backlog",
         "pieces",
         "probe",
@@ -94,11 +94,11 @@ class Encoder:
 
     def __init__(self, limit: int, wake: Callable[[], None], spill: Callable[[], None]) -> None:
         self._limit = limit
-        self._small = min(limit, SMALL_MESSAGE)
+        self._small_message_bytes = min(limit, SMALL_MESSAGE)
         self.pieces: list[Piece] = []
         self.size = 0
         self.urgent = False
-        self._taken = 0
+        self._bytes_taken = 0
         self.backlog: deque[tuple[int, int]] = deque()
         self._answers_bytes = 0
         self.probe: Callable[[], int] | None = None
@@ -116,7 +116,7 @@ class Encoder:
         """The unsent bytes of results that were queued while the transport was full."""
         answers = self.backlog
         if answers:
-            gone = self._taken + self.size - self.queued
+            gone = self._bytes_taken + self.size - self.queued
             while answers and answers[0][0] <= gone:
                 self._answers_bytes -= answers.popleft()[1]
         return self._answers_bytes
@@ -124,7 +124,7 @@ class Encoder:
     def take(self) -> list[Piece]:
         """Remove and return the chunks to send."""
         pieces, self.pieces = self.pieces, []
-        self._taken += self.size
+        self._bytes_taken += self.size
         self.size = 0
         self.urgent = False
         return pieces
@@ -151,7 +151,7 @@ class Encoder:
         if content.__class__ is MessageBuilder and content.more is None:
             segment = content.segment
             (root,) = _unpack_q(segment, 8)
-            if len(segment) <= self._small:
+            if len(segment) <= self._small_message_bytes:
                 body = segment[16:]
                 if root and root & 3 != 3 and root & 0xFFFFFFFF != 0xFFFFFFFC:
                     root += 4
@@ -279,7 +279,7 @@ class Encoder:
                 number,
                 layout.composite(12, 13, steps) if steps else 0,
             )
-            head += _steps(path) + _QQ.pack(root, table_pointer)
+            head += _encode_path(path) + _QQ.pack(root, table_pointer)
         self._send(head, body, table, at_once=bool(hints & AT_ONCE))
 
     def results(
@@ -308,7 +308,7 @@ class Encoder:
         )
         if self.probe is not None:  # the transport is full: the peer may not be reading
             size = len(head) + len(body) + len(table)
-            self.backlog.append((self._taken + self.size + size, size))
+            self.backlog.append((self._bytes_taken + self.size + size, size))
             self._answers_bytes += size
         self._send(head, body, table)
 
@@ -477,7 +477,7 @@ def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
             if kind == THIRD_PARTY_HOSTED:
                 later += _QQ.pack(number, layout.byte_list(0, 1, steps)) + _padded(bytes(path))
             else:
-                later += _QQ.pack(number, layout.composite(0, 1, steps) if steps else 0) + _steps(path)
+                later += _QQ.pack(number, layout.composite(0, 1, steps) if steps else 0) + _encode_path(path)
     return bytes(out) + later
 
 
@@ -487,14 +487,14 @@ def _target(target: Target) -> bytes:
     if path is None:
         return _QQ.pack(number, 0)
     answer = _QQ.pack(number, layout.composite(0, 1, len(path)) if path else 0)
-    return _QQ.pack(1 << 32, layout.struct(0, 1, 1, 1)) + answer + _steps(path)
+    return _QQ.pack(1 << 32, layout.struct(0, 1, 1, 1)) + answer + _encode_path(path)
 
 
 def _padded(data: bytes) -> bytes:
     return data + bytes(-len(data) & 7)
 
 
-def _steps(path: Sequence[int]) -> bytes:
+def _encode_path(path: Sequence[int]) -> bytes:
     """Encode a list of `PromisedAnswer.Op` with its tag; an empty path takes no bytes."""
     if not path:
         return b""

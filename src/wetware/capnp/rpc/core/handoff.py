@@ -85,10 +85,10 @@ class Handoff:
         self.peer = peer
         self.peer_accepts = peer_accepts
         # Dictionaries serve as ordered sets, so that a simulation with the same seed takes the same course.
-        self.gifts: dict[_Gift, None] = {}
-        self.receiving: dict[_Acceptance, None] = {}
+        self.gifts: dict[_OutgoingHandoff, None] = {}
+        self.receiving: dict[_IncomingHandoff, None] = {}
         self.provided: dict[int, ProvisionKey] = {}
-        self.vines: dict[int, _Gift] = {}
+        self.vines: dict[int, _OutgoingHandoff] = {}
         self.on_drained: list[Callable[[], None]] = []
         connection.handoff = self
 
@@ -105,12 +105,12 @@ class Handoff:
         if max(len(host.gifts), len(self.gifts)) >= MAX_OPEN_PROVISIONS:
             return None
         token = self.network.random_bytes(TOKEN_BYTES)
-        gift = _Gift(cap, host, self, token)
+        gift = _OutgoingHandoff(cap, host, self, token)
         # The giver's id is the one that the host knows: a program can use another key on each connection.
         contact = token + bytes([len(host.peer)]) + host.peer + host.network.identity
         return (THIRD_PARTY_HOSTED, gift.vine.id, tuple(contact))
 
-    def forget(self, gift: _Gift) -> None:
+    def forget(self, gift: _OutgoingHandoff) -> None:
         """Remove a handoff that has ended."""
         del self.gifts[gift]
         while self.on_drained and not self.gifts:
@@ -174,7 +174,7 @@ class Handoff:
         start = TOKEN_BYTES + 1
         end = start + contact[TOKEN_BYTES]
         key = ProvisionKey(contact[end:], self.network.identity, contact[:TOKEN_BYTES])
-        acceptance = _Acceptance(self, vine, key)
+        acceptance = _IncomingHandoff(self, vine, key)
         # Through the agenda: the promises that this message resolves must stop sending to the giver first.
         self.connection.agenda.post(acceptance.start, contact[start:end])
         return acceptance.promise
@@ -187,7 +187,7 @@ class Handoff:
             acceptance.expire_in(LOST_GIVER_TIMEOUT_SECONDS)
 
 
-class _Gift:
+class _OutgoingHandoff:
     """One handoff at the giver: a `Provide` question to the host, and a vine for the recipient."""
 
     def __init__(self, cap: ImportCap, host: Handoff, recipient: Handoff, token: bytes) -> None:
@@ -226,7 +226,7 @@ class _Gift:
         self._recipient.forget(self)
 
 
-class _Acceptance:
+class _IncomingHandoff:
     """One handoff at the recipient.
 
     Attributes:

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 __all__ = ["Peer"]
 
 
-def _nothing() -> None:
+def _do_nothing() -> None:
     pass
 
 
@@ -79,8 +79,8 @@ class Peer:
         *,
         limits: Limits | None = None,
         tail_calls: bool = True,
-        wake: Callable[[], None] = _nothing,
-        spill: Callable[[], None] = _nothing,
+        wake: Callable[[], None] = _do_nothing,
+        spill: Callable[[], None] = _do_nothing,
     ) -> None:
         limits = limits or Limits()
         self.agenda = agenda
@@ -111,9 +111,9 @@ class Peer:
         """
         if self.connection.error is not None:
             return False
-        return self._arrived(self._framer.filled(count), limit)
+        return self._handle_or_queue(self._framer.filled(count), limit)
 
-    def _arrived(self, messages: list[RpcMessage], limit: int) -> bool:
+    def _handle_or_queue(self, messages: list[RpcMessage], limit: int) -> bool:
         """Handle messages, or queue them behind earlier ones; return whether any are queued."""
         if not self._waiting and len(messages) <= limit:
             self._handle(messages)
@@ -133,7 +133,7 @@ class Peer:
             self.work(1 << 30)  # handle the complete messages that came before the error
             self._abort_malformed(error)
             return self.work(limit)
-        return self._arrived(messages, limit)
+        return self._handle_or_queue(messages, limit)
 
     def _abort_malformed(self, error: DecodeError | MessageLimitError) -> None:
         """Abort the connection because of a malformed or oversized message."""

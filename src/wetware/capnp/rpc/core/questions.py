@@ -161,10 +161,10 @@ class Questions:
         no_finish: bool,
     ) -> None:
         """Handle a `Return` with results."""
-        question = self._returned(number, release_params=release_params)
+        question = self._mark_returned(number, release_params=release_params)
         connection = self._connection
         if question.finished or question.tail:
-            self._end_of(question, no_finish=no_finish)
+            self._finish_and_remove(question, no_finish=no_finish)
             return
         if descriptors:
             if len(connection.imports.entries) + len(descriptors) > connection.limits.imports:
@@ -211,14 +211,14 @@ class Questions:
         self, number: int, error: BaseException, *, release_params: bool, no_finish: bool
     ) -> None:
         """Handle a `Return` with an exception."""
-        question = self._returned(number, release_params=release_params)
+        question = self._mark_returned(number, release_params=release_params)
         if not question.finished:
             question.settle(None, error)
-        self._end_of(question, no_finish=no_finish)
+        self._finish_and_remove(question, no_finish=no_finish)
 
     def on_other(self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool) -> None:
         """Handle a `Return` that carries neither results nor an exception."""
-        question = self._returned(number, release_params=release_params)
+        question = self._mark_returned(number, release_params=release_params)
         if question.tail and kind == SENT_ELSEWHERE:
             if question.finished or no_finish:
                 self._end(question)
@@ -230,7 +230,7 @@ class Questions:
             question.settle(None, CallCancelledError("the callee cancelled the call"))
         else:
             question.settle(None, FailedError("the callee returned no results"))
-        self._end_of(question, no_finish=no_finish)
+        self._finish_and_remove(question, no_finish=no_finish)
 
     def on_unimplemented(self, number: int) -> None:
         """Handle an `Unimplemented` that echoes the question."""
@@ -251,7 +251,7 @@ class Questions:
         for question in entries.values():
             question.settle(None, error)
 
-    def _returned(self, number: int, *, release_params: bool) -> Question:
+    def _mark_returned(self, number: int, *, release_params: bool) -> Question:
         question = self.entries.get(number)
         if question is None or question.returned:
             raise ProtocolError(f"question {number} is unknown, or has already been answered")
@@ -262,7 +262,7 @@ class Questions:
             question.exports = ()
         return question
 
-    def _end_of(self, question: Question, *, no_finish: bool) -> None:
+    def _finish_and_remove(self, question: Question, *, no_finish: bool) -> None:
         """Finish and remove a question that has returned."""
         if not question.finished and not no_finish:
             question.finished = True

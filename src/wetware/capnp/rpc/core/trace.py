@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 __all__ = ["describe"]
 
-_OTHER: Final = {CANCELED: "cancelled", SENT_ELSEWHERE: "results kept"}
+_RETURN_KIND_LABELS: Final = {CANCELED: "cancelled", SENT_ELSEWHERE: "results kept"}
 
 
 def describe(message: RpcMessage | bytes, names: Callable[[int, int], str] | None = None) -> str:
@@ -142,7 +142,11 @@ class _Formatter:
         self._return(number, what, release_params=release_params, no_finish=no_finish)
 
     def on_other(self, number: int, kind: int, other: int, *, release_params: bool, no_finish: bool) -> None:
-        what = f"take from #{other}" if kind == TAKE_FROM_OTHER else _OTHER.get(kind, f"kind {kind}")
+        what = (
+            f"take from #{other}"
+            if kind == TAKE_FROM_OTHER
+            else _RETURN_KIND_LABELS.get(kind, f"kind {kind}")
+        )
         self._return(number, what, release_params=release_params, no_finish=no_finish)
 
     def on_release(self, export: int, count: int) -> None:

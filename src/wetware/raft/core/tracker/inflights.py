@@ -47,7 +47,7 @@ class Inflights:
     def add(self, index: int, size: int) -> None:
         """Record an in-flight append that ends at `index` and has `size` bytes of data."""
         if self.full:
-            raise InternalError(f"an append to {index} was sent into a full window")
+            raise InternalError(f"an append up to index {index} was sent although the window is full")
         self._window.append((index, size))
         self._bytes += size
 

@@ -158,7 +158,7 @@ class Progress:
     # --- what is sent -------------------------------------------------------------------------------------
 
     def sent(self, count: int, size: int, commit: int) -> None:
-        """Note an append from `next` on: `count` entries, `size` bytes of data, and the commit index told."""
+        """Record a sent append with `count` entries, `size` bytes of data and this commit index."""
         if self.state is FlowState.REPLICATE:
             if count:
                 self.next += count

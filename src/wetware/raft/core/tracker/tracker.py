@@ -42,7 +42,7 @@ class Tracker:
         self.progress: dict[int, Progress] = {}
         self.votes: dict[int, bool] = {}
 
-    def _fresh(self, match: int, next_index: int, *, learner: bool, active: bool) -> Progress:
+    def _new_progress(self, match: int, next_index: int, *, learner: bool, active: bool) -> Progress:
         inflights = Inflights(self._max_inflight_messages, self._max_inflight_bytes)
         return Progress(match, next_index, inflights, learner=learner, active=active)
 
@@ -58,7 +58,7 @@ class Tracker:
             learner = node_id in membership.learners
             progress = before.get(node_id)
             if progress is None:
-                progress = self._fresh(0, max(last_index, 1), learner=learner, active=True)
+                progress = self._new_progress(0, max(last_index, 1), learner=learner, active=True)
             progress.learner = learner
             self.progress[node_id] = progress
 
@@ -67,7 +67,7 @@ class Tracker:
         self.votes = {}
         for node_id, progress in self.progress.items():
             match = last_index if node_id == self_id else 0
-            self.progress[node_id] = self._fresh(
+            self.progress[node_id] = self._new_progress(
                 match, last_index + 1, learner=progress.learner, active=False
             )
 

@@ -29,7 +29,7 @@ from zlib import crc32
 
 from wetware.raft.core import Entry, EntryType, Message, MessageType, Snapshot, is_local_target
 from wetware.raft.core.errors import ProtocolError
-from wetware.raft.core.messages import FORWARDED, LOCAL
+from wetware.raft.core.messages import FORWARDED, LOCAL_TYPES
 from wetware.raft.log.snapshots import decode_conf_state, encode_conf_state
 
 if TYPE_CHECKING:
@@ -48,12 +48,12 @@ __all__ = [
 ]
 
 _MAGIC = b"ww\x01"
-_HEAD = struct.Struct("<BBQQQQQQQHI")
+_MESSAGE_HEADER = struct.Struct("<BBQQQQQQQHI")
 _ENTRY = struct.Struct("<QQBI")
 _SNAPSHOT = struct.Struct("<QQQQQQI")
 _LENGTH = struct.Struct("<I")
-_REJECT = 1
-_TYPES = {int(kind): kind for kind in MessageType if kind not in LOCAL and kind is not MessageType.SNAP}
+_REJECT_FLAG = 1
+_TYPES = {int(kind): kind for kind in MessageType if kind not in LOCAL_TYPES and kind is not MessageType.SNAP}
 _ENTRY_TYPES = {int(kind): kind for kind in EntryType}
 
 
@@ -85,7 +85,11 @@ def decode_item(command: bytes) -> Item:
 
 def message_size(message: Message) -> int:
     """Return the approximate encoded size of a message."""
-    return _HEAD.size + len(message.context) + sum([_ENTRY.size + len(entry[3]) for entry in message.entries])
+    return (
+        _MESSAGE_HEADER.size
+        + len(message.context)
+        + sum([_ENTRY.size + len(entry[3]) for entry in message.entries])
+    )
 
 
 def encode_batch(messages: Sequence[Message]) -> bytes:
@@ -95,9 +99,9 @@ def encode_batch(messages: Sequence[Message]) -> bytes:
     for message in messages:
         entries = message.entries
         add(
-            _HEAD.pack(
+            _MESSAGE_HEADER.pack(
                 message.type,
-                _REJECT if message.reject else 0,
+                _REJECT_FLAG if message.reject else 0,
                 message.to,
                 message.from_,
                 message.term,
@@ -130,15 +134,15 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
     """
     data = bytes(data)
     if not data.startswith(_MAGIC):
-        raise ProtocolError("the message is not in this version's encoding of Raft messages")
+        raise ProtocolError("the batch of Raft messages has an unsupported encoding")
     messages = []
     at, end = len(_MAGIC), len(data)
     try:
         while at < end:
             kind, flags, to, sender, term, log_term, index, commit, hint, context_size, count = (
-                _HEAD.unpack_from(data, at)
+                _MESSAGE_HEADER.unpack_from(data, at)
             )
-            at += _HEAD.size
+            at += _MESSAGE_HEADER.size
             context = data[at : at + context_size]
             at += context_size
             entries = []
@@ -165,7 +169,7 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
                     index,
                     entries or (),
                     commit,
-                    reject=bool(flags & _REJECT),
+                    reject=bool(flags & _REJECT_FLAG),
                     reject_hint=hint,
                     context=context,
                 )
@@ -173,7 +177,7 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
     except struct.error:
         raise ProtocolError("a batch of messages is truncated") from None
     except KeyError as error:
-        raise ProtocolError(f"a batch holds a message or an entry of the unknown type {error}") from None
+        raise ProtocolError(f"a batch contains a message or entry of unknown type {error}") from None
     if at != end:
         raise ProtocolError("a batch of messages is truncated")
     return messages
@@ -181,11 +185,11 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
 
 def _check_addresses(self_id: int, to: int, sender: int, peer: int | None) -> None:
     if to != self_id:
-        raise ProtocolError(f"a message for member {to} came to member {self_id}")
+        raise ProtocolError(f"a message for member {to} arrived at member {self_id}")
     if sender in (0, self_id) or is_local_target(sender):
         raise ProtocolError(f"a message names {sender} as its sender, which is not a valid peer")
     if peer is not None and sender != peer:
-        raise ProtocolError(f"a message names {sender} as its sender and came from member {peer}")
+        raise ProtocolError(f"a message names {sender} as its sender but came from member {peer}")
 
 
 class SnapshotHead(NamedTuple):
@@ -208,7 +212,7 @@ class SnapshotHead(NamedTuple):
             ProtocolError: the data does not match the header.
         """
         if len(data) != self.size or crc32(data) != self.crc:
-            raise ProtocolError("a snapshot's data is not what its head announced; send it again")
+            raise ProtocolError("a snapshot's data does not match its header; send it again")
         message, snapshot = self.message, self.message.snapshot
         assert snapshot is not None, "a head is made with one"
         message.snapshot = snapshot._replace(data=data)
@@ -239,18 +243,18 @@ def decode_snapshot_head(data: bytes | memoryview, self_id: int, peer: int | Non
     """
     data = bytes(data)
     if not data.startswith(_MAGIC):
-        raise ProtocolError("the head of the snapshot is not in this version's encoding")
+        raise ProtocolError("the snapshot header has an unsupported encoding")
     try:
         to, sender, term, index, index_term, size, crc = _SNAPSHOT.unpack_from(data, len(_MAGIC))
         membership = data[len(_MAGIC) + _SNAPSHOT.size :]
         state = decode_conf_state(membership)
     except struct.error:
-        raise ProtocolError("the head of a snapshot ends too early") from None
+        raise ProtocolError("the snapshot header is truncated") from None
     if encode_conf_state(state) != membership:
-        raise ProtocolError("the head of a snapshot has the wrong length")
+        raise ProtocolError("the snapshot header has the wrong length")
     _check_addresses(self_id, to, sender, peer)
     if not index or not term or not index_term:
-        raise ProtocolError("the head of a snapshot names no term or no index")
+        raise ProtocolError("the snapshot header is missing its term or index")
     message = Message(
         MessageType.SNAP, to=to, from_=sender, term=term, snapshot=Snapshot(index, index_term, state)
     )

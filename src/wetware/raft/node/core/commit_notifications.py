@@ -4,7 +4,7 @@ Invariants:
 
 1. A follower that has recently forwarded a request is notified immediately, since the request waits for that.
 2. The others need the commit index only to apply entries, so it is piggybacked on the next append, which
-   saves messages under steady writes. If no append follows within `MAX_DELAY` seconds, it is sent alone.
+   saves messages under steady writes. If no append follows within `MAX_DELAY_SECONDS`, it is sent alone.
 
 Tests: `tests/raft/test_node_commit_notifications.py`.
 """
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 
     from wetware.raft.core import RawNode
 
-__all__ = ["MAX_DELAY", "CommitNotifications"]
+__all__ = ["MAX_DELAY_SECONDS", "CommitNotifications"]
 
-MAX_DELAY = 0.02
+MAX_DELAY_SECONDS = 0.02
 """The seconds that a commit notification waits for an append to piggyback on."""
 _REQUESTER_TICKS = 20
 
@@ -72,4 +72,4 @@ class CommitNotifications:
             self.due = None
             core.announce_commit(self._index)
         if self.due is None and committed > self._index:
-            self.due, self._index = now + MAX_DELAY, committed
+            self.due, self._index = now + MAX_DELAY_SECONDS, committed

@@ -249,7 +249,7 @@ class Member(Applying):
         """
         if self.log.waiting_bytes > self.options.max_waiting_bytes:
             raise OverloadedError(
-                "this member's disk does not keep up; send again later",
+                "this member's disk cannot keep up; retry later",
                 limit="max_waiting_bytes",
                 used=self.log.waiting_bytes,
                 allowed=self.options.max_waiting_bytes,

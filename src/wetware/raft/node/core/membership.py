@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from wetware.raft.core import ConfState
     from wetware.raft.core.tracker.progress import ProgressStatus
 
-__all__ = ["DeadMembers", "Goal", "InForce", "MembershipQueue", "is_member"]
+__all__ = ["DeadMembers", "Goal", "MembershipQueue", "UnacknowledgedChanges", "is_member"]
 
 
 class Goal(enum.Enum):
@@ -112,7 +112,7 @@ class MembershipQueue:
     def next(
         self, state: ConfState, progress: Mapping[int, ProgressStatus], last_index: int
     ) -> tuple[ConfChange | None, list[tuple[Any, WetwareError]]]:
-        """Return the next change to propose, or None, and the tokens of impossible requests."""
+        """Return the next change to propose (or None), and the tokens of unsatisfiable requests."""
         failed: list[tuple[Any, WetwareError]] = []
         if state.voters_outgoing:
             return None, failed  # leave the joint configuration first
@@ -155,11 +155,11 @@ class MembershipQueue:
 def _timeout(node_id: int, request: _Request) -> MembershipTimeoutError:
     what = f"node {node_id} is not {request.goal.value} yet"
     if request.newcomer and request.goal is not Goal.GONE:
-        what += "; it is taken out again, see whether it runs and can be reached"
+        what += "; it is being removed again: check that it is running and reachable"
     return MembershipTimeoutError(f"the deadline passed, and {what}")
 
 
-class InForce:
+class UnacknowledgedChanges:
     """The tokens of changes that are in effect, but cannot be acknowledged yet (invariant 7)."""
 
     def __init__(self) -> None:

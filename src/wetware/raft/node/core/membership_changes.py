@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.raft.core import Role
 from wetware.raft.core.errors import ConfChangeError, DroppedError
-from wetware.raft.node.core.membership import DeadMembers, Goal, InForce, MembershipQueue
+from wetware.raft.node.core.membership import DeadMembers, Goal, MembershipQueue, UnacknowledgedChanges
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -56,7 +56,7 @@ class MembershipChanges:
         self._finish = finish
         self._report = report
         self._queue = MembershipQueue(catch_up_gap=options.catch_up_gap)
-        self._in_force = InForce()
+        self._in_force = UnacknowledgedChanges()
         silent = round(options.remove_dead_after / options.tick)
         self._dead = DeadMembers(after=silent, min_voters=options.min_voters)
 

@@ -40,7 +40,7 @@ Outcome = tuple[Any, "Answer | WetwareError"]
 
 @mypyc_attr(serializable=True)
 @dataclass(slots=True, eq=False)
-class _Pending:
+class _PendingCommand:
     """One command."""
 
     command: bytes
@@ -80,9 +80,9 @@ class Proposals:
         self._max_bytes = max_bytes
         self._resend_after = resend_after
         self._bytes = 0
-        self._pending: dict[Key, _Pending] = {}
-        self._staged: dict[Key, _Pending] = {}
-        self._own_waiting: dict[_Pending, None] = {}  # in order; waiting for a sequence number
+        self._pending: dict[Key, _PendingCommand] = {}
+        self._staged: dict[Key, _PendingCommand] = {}
+        self._own_waiting: dict[_PendingCommand, None] = {}  # in order; waiting for a sequence number
         self._own_numbers = 0
         self._own: ClientSession | None = None
         self._nonce = b""
@@ -104,7 +104,7 @@ class Proposals:
             OverloadedError: too many commands or bytes are pending.
         """
         self._check_capacity(len(command))
-        self._own_waiting[_Pending(command, [(token, deadline)])] = None
+        self._own_waiting[_PendingCommand(command, [(token, deadline)])] = None
 
     def put_session(
         self, token: Any, session: int, sequence: int, done: int, command: bytes, deadline: float
@@ -131,13 +131,13 @@ class Proposals:
             known.tokens.append((token, deadline))
             return
         self._check_capacity(len(data))
-        self._stage(key, _Pending(data, [(token, deadline)]))
+        self._stage(key, _PendingCommand(data, [(token, deadline)]))
 
     def _check_capacity(self, size: int) -> None:
         if len(self) >= self._max_waiting or (self._bytes and self._bytes + size > self._max_bytes):
             by_count = len(self) >= self._max_waiting
             raise OverloadedError(
-                f"{len(self)} commands of {self._bytes} bytes wait at this member already; "
+                f"too many commands are pending on this member ({len(self)}, {self._bytes} bytes); "
                 f"wait until some are done",
                 limit="max_waiting" if by_count else "max_waiting_bytes",
                 used=len(self) + 1 if by_count else self._bytes + size,
@@ -145,7 +145,7 @@ class Proposals:
             )
         self._bytes += size
 
-    def _stage(self, key: Key, pending: _Pending) -> None:
+    def _stage(self, key: Key, pending: _PendingCommand) -> None:
         pending.staged = True
         self._pending[key] = self._staged[key] = pending
 
@@ -161,7 +161,7 @@ class Proposals:
 
         They now count as proposed, unless they are passed to `dropped`.
         """
-        self._number_own(now)
+        self._assign_sequence_numbers(now)
         taken: list[tuple[Key, bytes]] = []
         size = 0
         for key, pending in self._staged.items():
@@ -179,7 +179,7 @@ class Proposals:
             del self._staged[key]
         return taken
 
-    def _number_own(self, now: float) -> None:
+    def _assign_sequence_numbers(self, now: float) -> None:
         """Assign sequence numbers to the commands of this member's own session, or open the session."""
         if not self._own_waiting:
             return
@@ -187,7 +187,7 @@ class Proposals:
         if own is None:
             if not self._nonce:
                 self._nonce = self._randbytes(16)
-                self._stage(self._nonce, _Pending(open_session(self._nonce), again_at=now))
+                self._stage(self._nonce, _PendingCommand(open_session(self._nonce), again_at=now))
             return
         while self._own_waiting and self._own_numbers < self._max_own:
             pending = next(iter(self._own_waiting))
@@ -216,7 +216,7 @@ class Proposals:
             if not pending.staged:
                 self._stage_again(key, pending)
 
-    def _stage_again(self, key: Key, pending: _Pending) -> None:
+    def _stage_again(self, key: Key, pending: _PendingCommand) -> None:
         pending.staged = True
         self._staged[key] = pending
 
@@ -242,25 +242,25 @@ class Proposals:
             return []
         if pending.session is not None:
             if verdict is Verdict.EXPIRED:
-                return self._own_expired(key, pending)
+                return self._handle_expired_session(key, pending)
             if verdict is Verdict.REFUSED or verdict is Verdict.STALE:
                 return []  # retried later; STALE is a duplicate whose real result is still to come
         self._remove(key, pending)
         return [(token, answer) for token, _ in pending.tokens]
 
-    def _own_expired(self, key: Key, pending: _Pending) -> list[Outcome]:
+    def _handle_expired_session(self, key: Key, pending: _PendingCommand) -> list[Outcome]:
         """Handle a command that was applied after the group had dropped this member's session."""
         if self._own is pending.session:
             self._own = None
         self._remove(key, pending)
         if pending.attempts > 1:
-            return [(token, _unknown("the group forgot the session")) for token, _ in pending.tokens]
+            return [(token, _unknown_outcome_error("the session has expired")) for token, _ in pending.tokens]
         pending.session, pending.attempts = None, 0
         self._bytes += len(pending.command)
         self._own_waiting = {pending: None} | self._own_waiting
         return []
 
-    def _remove(self, key: Key, pending: _Pending) -> None:
+    def _remove(self, key: Key, pending: _PendingCommand) -> None:
         del self._pending[key]
         self._staged.pop(key, None)
         if pending.tokens:
@@ -298,14 +298,14 @@ class Proposals:
                 self._stage_again(key, pending)
         return outcomes
 
-    def _expire(self, pending: _Pending, now: float) -> list[Outcome]:
+    def _expire(self, pending: _PendingCommand, now: float) -> list[Outcome]:
         late = [token for token, deadline in pending.tokens if now >= deadline]
         if not late:
             return []
         pending.tokens = [one for one in pending.tokens if now < one[1]]
         error: WetwareError
         if pending.attempts:
-            error = _unknown("the deadline passed before it was applied here")
+            error = _unknown_outcome_error("the deadline passed before it was applied here")
         else:
             error = NoLeaderError(
                 "the deadline passed while no leader could be reached; the command was not proposed and "
@@ -318,7 +318,9 @@ class Proposals:
         outcomes: list[Outcome] = []
         for pending in [*self._pending.values(), *self._own_waiting]:
             for token, _ in pending.tokens:
-                outcomes.append((token, _unknown(reason) if pending.attempts else never_proposed()))
+                outcomes.append(
+                    (token, _unknown_outcome_error(reason) if pending.attempts else never_proposed())
+                )
         self._pending.clear()
         self._staged.clear()
         self._own_waiting.clear()
@@ -326,7 +328,7 @@ class Proposals:
         return outcomes
 
 
-def _unknown(why: str) -> OutcomeUnknownError:
+def _unknown_outcome_error(why: str) -> OutcomeUnknownError:
     return OutcomeUnknownError(
         f"whether the command takes effect is not known: {why}; a client session could ask again safely"
     )

@@ -51,7 +51,7 @@ class ReadQueue:
         self._count = 0
         self._numbers = 0
         self._new: list[tuple[Any, float]] = []
-        self._asked: dict[bytes, _ReadIndexRequest] = {}
+        self._in_flight: dict[bytes, _ReadIndexRequest] = {}
         self._confirmed: list[tuple[int, list[tuple[Any, float]]]] = []
 
     def __len__(self) -> int:
@@ -75,7 +75,7 @@ class ReadQueue:
         """
         if self._count >= self._max_waiting:
             raise OverloadedError(
-                f"{self._count} reads wait at this member already; wait until some are answered",
+                f"too many reads are pending on this member ({self._count}); retry later",
                 limit="max_waiting",
                 used=self._count + 1,
                 allowed=self._max_waiting,
@@ -89,7 +89,7 @@ class ReadQueue:
             return None
         self._numbers += 1
         context = _CONTEXT.pack(self._life, self._numbers)
-        self._asked[context] = _ReadIndexRequest(self._new, now + self._ask_again_after)
+        self._in_flight[context] = _ReadIndexRequest(self._new, now + self._ask_again_after)
         self._new = []
         return context
 
@@ -99,7 +99,7 @@ class ReadQueue:
 
     def confirmed(self, context: bytes, index: int) -> None:
         """Handle the leader's response: the request's reads now wait until `index` is applied."""
-        request = self._asked.pop(context, None)
+        request = self._in_flight.pop(context, None)
         if request is not None:
             self._confirmed.append((index, request.tokens))
 
@@ -120,23 +120,23 @@ class ReadQueue:
 
     def leader_changed(self) -> None:
         """Repeat all in-flight requests, because there is a new leader or a new term."""
-        for context in list(self._asked):
+        for context in list(self._in_flight):
             self._requeue(context)
 
     def _requeue(self, context: bytes) -> None:
-        request = self._asked.pop(context, None)
+        request = self._in_flight.pop(context, None)
         if request is not None:
             self._new = request.tokens + self._new
 
     def tick(self, now: float) -> list[tuple[Any, WetwareError]]:
         """Repeat overdue requests, and return the tokens of expired reads with errors."""
-        for context, request in list(self._asked.items()):
+        for context, request in list(self._in_flight.items()):
             if now >= request.again_at:
                 self._requeue(context)
         late: list[tuple[Any, WetwareError]] = []
         for waiting in [
             self._new,
-            *[one.tokens for one in self._asked.values()],
+            *[one.tokens for one in self._in_flight.values()],
             *[t for _, t in self._confirmed],
         ]:
             for one in [one for one in waiting if now >= one[1]]:
@@ -152,7 +152,11 @@ class ReadQueue:
 
     def fail(self) -> list[Any]:
         """Remove and return all tokens, because this member is stopping."""
-        waiting = [self._new, *[one.tokens for one in self._asked.values()], *[t for _, t in self._confirmed]]
+        waiting = [
+            self._new,
+            *[one.tokens for one in self._in_flight.values()],
+            *[t for _, t in self._confirmed],
+        ]
         tokens = [token for group in waiting for token, _ in group]
-        self._new, self._asked, self._confirmed, self._count = [], {}, [], 0
+        self._new, self._in_flight, self._confirmed, self._count = [], {}, [], 0
         return tokens

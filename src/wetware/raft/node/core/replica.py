@@ -36,13 +36,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Replica", "snapshot_head"]
 
-_HEAD = struct.Struct("<8sQ")
+_HEADER = struct.Struct("<8sQ")
 _MAGIC = b"wwstate\x01"
 _MAX_REASON_LENGTH = 1000
 _CHUNK_BYTES = 1 << 20
 
 
-class Waiting:
+class PendingApply:
     """A command whose `apply` returned an awaitable."""
 
     __slots__ = ("command", "index", "result")
@@ -56,7 +56,7 @@ class Waiting:
 def snapshot_head(sessions: Sessions) -> bytes:
     """Encode the part of a snapshot that precedes the state machine's bytes."""
     table = sessions.snapshot()
-    return _HEAD.pack(_MAGIC, len(table)) + table
+    return _HEADER.pack(_MAGIC, len(table)) + table
 
 
 class Replica:
@@ -81,8 +81,8 @@ class Replica:
         self.sessions = Sessions(max_sessions=max_sessions, max_results=max_results)
         self._report = report
 
-    def apply(self, index: int, data: bytes) -> Answer | Waiting:
-        """Apply a committed entry's data. If the result is `Waiting`, pass it to `finish`."""
+    def apply(self, index: int, data: bytes) -> Answer | PendingApply:
+        """Apply a committed entry's data. If the result is `PendingApply`, pass it to `finish`."""
         decision = self.sessions.decide(index, data)
         if isinstance(decision, Answer):
             return decision
@@ -91,10 +91,10 @@ class Replica:
         except BaseException as error:  # noqa: BLE001 - invariants 2 and 3
             return self._refused(index, decision, error)
         if result.__class__ is not bytes and hasattr(result, "__await__"):
-            return Waiting(index, decision, result)
+            return PendingApply(index, decision, result)
         return self._done(index, decision, result)
 
-    def finish(self, waiting: Waiting) -> Generator[Awaitable[Any], Any, Answer]:
+    def finish(self, waiting: PendingApply) -> Generator[Awaitable[Any], Any, Answer]:
         """Yield the state machine's awaitable, and return the command's answer."""
         try:
             result = yield waiting.result
@@ -105,7 +105,7 @@ class Replica:
     def _done(self, index: int, command: Execute, result: Any) -> Answer:
         answer = b"" if result is None else result
         if not isinstance(answer, bytes):
-            wrong = LocalError(f"the state machine answered with {type(answer).__name__}, not with bytes")
+            wrong = LocalError(f"the state machine returned {type(answer).__name__} instead of bytes")
             return self._refused(index, command, wrong)
         return self.sessions.record(command, answer)
 
@@ -145,12 +145,12 @@ class Replica:
         """
         sessions, end = Sessions().snapshot(), 0
         if data:
-            if len(data) < _HEAD.size or not data.startswith(_MAGIC):
-                raise RemoteError("a snapshot is not in this version's encoding")
-            end = _HEAD.size + _HEAD.unpack_from(data)[1]
+            if len(data) < _HEADER.size or not data.startswith(_MAGIC):
+                raise RemoteError("the snapshot has an unsupported encoding")
+            end = _HEADER.size + _HEADER.unpack_from(data)[1]
             if end > len(data):
-                raise RemoteError("a snapshot ends within its table of sessions")
-            sessions = data[_HEAD.size : end]
+                raise RemoteError("the snapshot's session table is truncated")
+            sessions = data[_HEADER.size : end]
         self.sessions.restore(sessions)
         restore_from = getattr(self.machine, "restore_from", None)
         waits: Any = self.machine.restore(data[end:]) if restore_from is None else restore_from(data, end)

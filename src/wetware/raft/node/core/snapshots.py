@@ -27,7 +27,7 @@ from wetware.errors import InternalError
 from wetware.raft.core import HardState, Snapshot
 from wetware.raft.core.errors import CompactedError, SnapshotOutOfDateError, UnavailableError
 from wetware.raft.log.errors import DiskError
-from wetware.raft.node.core.writes import Load, Save, Taken, WriteQueue
+from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, Save, WriteQueue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -58,7 +58,7 @@ class TakeSnapshot:
     """A job that takes a snapshot of the state machine."""
 
 
-class Piece:
+class SnapshotChunk:
     """The next chunk of a snapshot to write. None finishes the file."""
 
     def __init__(self, file: SnapshotWriter, data: bytes | memoryview | None) -> None:
@@ -82,7 +82,7 @@ class WriteJob:
     def __init__(
         self,
         store: Store,
-        work: Save | Taken | Load | Piece,
+        work: Save | AdoptSnapshot | LoadSnapshot | SnapshotChunk,
         step: Any,
         *,
         light: bool = False,
@@ -94,7 +94,7 @@ class WriteJob:
         self.work = work
         self.step = step
         self.loaded: Snapshot | None = None
-        self.partial = isinstance(work, Piece)
+        self.partial = isinstance(work, SnapshotChunk)
         self.failure: DiskError | None = None
 
     def run(self) -> None:
@@ -104,7 +104,7 @@ class WriteJob:
             DiskError, CorruptLogError, LogLockedError: the member cannot continue.
         """
         work = self.work
-        if isinstance(work, Piece):
+        if isinstance(work, SnapshotChunk):
             try:
                 if work.data is None:
                     work.file.finish()
@@ -118,7 +118,7 @@ class WriteJob:
             self._store.flush(self.step)
 
 
-class _Saving:
+class _SnapshotInProgress:
     """A snapshot that is being written."""
 
     def __init__(self, index: int, conf_state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
@@ -147,10 +147,10 @@ class LogWrites:
         self._asked = store.initial_state()[0]
         self._commit: Message | None = None
         self._making = False
-        self._saving: _Saving | None = None
+        self._saving: _SnapshotInProgress | None = None
         self._waited = False  # whether the snapshot has just yielded to another write
         self._wanted = False
-        self._recent: Snapshot | None = None
+        self._cached_snapshot: Snapshot | None = None
         self._unused = 0
         self._grown = 0
         self._last_size = self._saved = 0
@@ -180,12 +180,12 @@ class LogWrites:
         """Return the next write, or None."""
         if self._saving is not None and (self._waited or not self._queue):
             self._waited = False
-            piece = self._next_piece(self._saving)
+            piece = self._next_chunk(self._saving)
             if piece is not None:
                 return WriteJob(self.store, piece, None)
         self._waited = True
         while (work := self._queue.next()) is not None:
-            if isinstance(work, Load):
+            if isinstance(work, LoadSnapshot):
                 return WriteJob(self.store, work, None)
             if isinstance(work, Save):
                 if self._commit is not None and not self._queue:
@@ -200,12 +200,12 @@ class LogWrites:
             return WriteJob(self.store, work, step)
         return None
 
-    def _next_piece(self, saving: _Saving) -> Piece | None:
+    def _next_chunk(self, saving: _SnapshotInProgress) -> SnapshotChunk | None:
         """Return the next chunk of the snapshot in progress, or None if it was abandoned."""
         try:
             if saving.file is None:
                 saving.file = self.store.begin_snapshot(saving.index, saving.conf_state)
-            return Piece(saving.file, next(saving.pieces, None))
+            return SnapshotChunk(saving.file, next(saving.pieces, None))
         except (SnapshotOutOfDateError, CompactedError, UnavailableError):
             self._abandon_snapshot()  # a newer one arrived from the leader
         except (Exception, SystemExit) as error:  # noqa: BLE001 - the state machine's
@@ -240,37 +240,37 @@ class LogWrites:
     def written(self, job: WriteJob) -> tuple[Snapshot | None, Sequence[Message]]:
         """Handle a finished write. Return a snapshot to restore from, if any, and the responses to send."""
         work = job.work
-        if isinstance(work, Load):
+        if isinstance(work, LoadSnapshot):
             self._making = False
-            self._keep(job.loaded)
+            self._cache_snapshot(job.loaded)
             return None, ()
-        if isinstance(work, Piece):
+        if isinstance(work, SnapshotChunk):
             if job.failure is not None:
                 self._report("a snapshot could not be written, and is tried again later", job.failure)
                 self._abandon_snapshot()
                 self.take_failed()
             elif work.data is None:
                 self._saving = None
-                self._queue.add(Taken(work.file))
+                self._queue.add(AdoptSnapshot(work.file))
             else:
                 self._saved += len(work.data)
             return None, ()
         try:
             self.store.adopt(job.step)
         except DiskError as error:
-            self._report("a file that is not needed any more could not be removed", error)
+            self._report("an obsolete file could not be removed", error)
         if isinstance(work, Save):
             if work.snapshot is not None:
                 self._grown, self._last_size = 0, len(work.snapshot.data)
-                self._recent = None
+                self._cached_snapshot = None
                 self._abandon_snapshot()
             return work.snapshot, work.responses
         index = work.file.snapshot.index
         self._making, self._last_size = self._wanted, self._saved
         if self._wanted:
-            self._queue.add(Load())
-        elif self._recent is not None and self._recent.index < index:
-            self._recent = None
+            self._queue.add(LoadSnapshot())
+        elif self._cached_snapshot is not None and self._cached_snapshot.index < index:
+            self._cached_snapshot = None
         self._compact(index - self._options.keep_entries)
         return None, ()
 
@@ -280,7 +280,7 @@ class LogWrites:
         try:
             self.store.compact(index)
         except DiskError as error:
-            self._report("a file that is not needed any more could not be removed", error)
+            self._report("an obsolete file could not be removed", error)
 
     # --- snapshots
 
@@ -294,7 +294,7 @@ class LogWrites:
             return False
         if self._wanted and self.store.snapshot_index and _covers(self.store.initial_state()[1], state):
             self._making = True
-            self._queue.add(Load())
+            self._queue.add(LoadSnapshot())
             return False
         due = self._grown >= max(self._options.snapshot_bytes, self._last_size)
         self._making = due or self._wanted
@@ -302,7 +302,7 @@ class LogWrites:
 
     def taken(self, index: int, state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
         """Start writing a snapshot. `pieces` yields the state machine's state at `index`."""
-        self._saving = _Saving(index, state, pieces)
+        self._saving = _SnapshotInProgress(index, state, pieces)
         self._waited = False
         self._grown = self._saved = 0
 
@@ -314,32 +314,36 @@ class LogWrites:
     def recent(self, state: ConfState) -> Snapshot | None:
         """Return a snapshot for a follower, or None if one must be prepared first."""
         self._unused = 0
-        snapshot = self._recent
-        if snapshot is not None and _covers(snapshot.conf_state, state) and self._reaches(snapshot.index):
+        snapshot = self._cached_snapshot
+        if (
+            snapshot is not None
+            and _covers(snapshot.conf_state, state)
+            and self._has_entries_after(snapshot.index)
+        ):
             return snapshot
         self._wanted = True
         return None
 
-    def _reaches(self, index: int) -> bool:
+    def _has_entries_after(self, index: int) -> bool:
         """Return whether the log has all entries after a snapshot at this index."""
         return index >= self.store.first_index() - 1
 
-    def _keep(self, snapshot: Snapshot | None) -> None:
+    def _cache_snapshot(self, snapshot: Snapshot | None) -> None:
         if snapshot is None:
             raise InternalError("the snapshot was not read")
         self._wanted = False
         self._unused = 0
-        self._recent = snapshot
+        self._cached_snapshot = snapshot
 
     def tick(self) -> None:
         """Advance by one tick."""
         if self._commit is not None and self.store.worth_writing(self._asked):
             self._queue.append(self._commit)
             self._commit = None
-        if self._recent is not None:
+        if self._cached_snapshot is not None:
             self._unused += 1
             if self._unused > _SNAPSHOT_CACHE_TICKS:
-                self._recent = None
+                self._cached_snapshot = None
 
 
 def _covers(state: ConfState, members: ConfState) -> bool:

@@ -7,9 +7,9 @@ Invariants:
 
 1. The voters beyond a majority, those that acknowledged last, are *paused*: they get new entries in batches,
    with the commit notifications (`commit_notifications`), hundredths of a second later.
-2. Every `INTERVAL` seconds, `PROBE_ENTRIES` entries are sent to all, which shows who is fast now. The same
-   happens when an entry is not committed in time, so a follower that hangs or dies delays one write, by
-   `MAX_LATE` seconds at the most. The timeout is computed like TCP's (RFC 6298): the mean commit time plus
+2. Every `PROBE_INTERVAL_SECONDS`, `PROBE_ENTRIES` entries are sent to all followers, to find the fastest.
+   The same happens when an entry is not committed in time, so a follower that hangs or dies delays one write,
+   by at most `MAX_TIMEOUT_SECONDS`. The timeout is computed like TCP's (RFC 6298): the mean commit time plus
    four times its deviation.
 3. Learners, and followers that have recently forwarded a request, are never paused. No follower is paused
    during a membership change, or while the leader's own disk is the slowest.
@@ -31,14 +31,20 @@ if TYPE_CHECKING:
 
     from wetware.raft.core import ConfState, RawNode
 
-__all__ = ["INTERVAL", "MAX_LATE", "MIN_LATE", "PROBE_ENTRIES", "ThriftyReplication"]
+__all__ = [
+    "MAX_TIMEOUT_SECONDS",
+    "MIN_TIMEOUT_SECONDS",
+    "PROBE_ENTRIES",
+    "PROBE_INTERVAL_SECONDS",
+    "ThriftyReplication",
+]
 
-MIN_LATE: Final = 0.005
+MIN_TIMEOUT_SECONDS: Final = 0.005
 """The lower bound, in seconds, of the timeout after which an entry is late."""
-MAX_LATE: Final = 0.05
+MAX_TIMEOUT_SECONDS: Final = 0.05
 """The upper bound of that timeout, in seconds."""
 PROBE_ENTRIES: Final = 8
-INTERVAL: Final = 1.0
+PROBE_INTERVAL_SECONDS: Final = 1.0
 """The seconds for which the same followers stay paused."""
 
 
@@ -61,7 +67,7 @@ class ThriftyReplication:
         self._awaited = 0  # the uncommitted entry being timed since `_since`, or 0
         self._since = 0.0
         self._mean = self._deviation = 0.0
-        self.late = MIN_LATE
+        self.late = MIN_TIMEOUT_SECONDS
         self.due: float | None = None
 
     def choose(self, now: float, members: ConfState, requesters: Collection[int]) -> None:
@@ -91,7 +97,7 @@ class ThriftyReplication:
                 self._probe -= 1
                 if self._probe <= 0:
                     paused = self._pause(self._beyond_majority(committed, members))
-                    self._probe, self._until = PROBE_ENTRIES, now + INTERVAL
+                    self._probe, self._until = PROBE_ENTRIES, now + PROBE_INTERVAL_SECONDS
         if requesters and not paused.isdisjoint(requesters):
             paused = self._pause(paused.difference(requesters))
         self.due = self._since + self.late if paused and last > committed else None
@@ -105,7 +111,7 @@ class ThriftyReplication:
         off = seconds - self._mean
         self._mean += off / 8
         self._deviation += (abs(off) - self._deviation) / 4
-        self.late = min(max(self._mean + 4 * self._deviation, MIN_LATE), MAX_LATE)
+        self.late = min(max(self._mean + 4 * self._deviation, MIN_TIMEOUT_SECONDS), MAX_TIMEOUT_SECONDS)
 
     def _beyond_majority(self, committed: int, members: ConfState) -> list[int]:
         """Return the slowest voters that a majority does not need (invariants 1 and 3)."""

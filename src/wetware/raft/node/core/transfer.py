@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from wetware.raft.core import Message
     from wetware.raft.node.core.codec import SnapshotHead
 
-__all__ = ["Assembly", "Incoming", "chunks"]
+__all__ = ["Assembly", "IncomingTransfers", "chunks"]
 
 
 def chunks(data: bytes, size: int) -> Iterator[memoryview]:
@@ -52,7 +52,7 @@ class Assembly:
             ProtocolError: there is more data than announced, or the transfer is closed.
         """
         if self.closed:
-            raise ProtocolError("this transfer is over: it was completed, given up, or replaced by another")
+            raise ProtocolError("the snapshot transfer is closed: it was completed, aborted or replaced")
         if len(self._data) + len(data) > self._head.size:
             self.close()
             raise ProtocolError(
@@ -67,7 +67,7 @@ class Assembly:
             ProtocolError: the data does not match the header, or the transfer is closed.
         """
         if self.closed:
-            raise ProtocolError("this transfer is over: it was completed, given up, or replaced by another")
+            raise ProtocolError("the snapshot transfer is closed: it was completed, aborted or replaced")
         data = bytes(self._data)
         self.close()
         return self._head.complete(data)
@@ -78,7 +78,7 @@ class Assembly:
         self._data = bytearray()
 
 
-class Incoming:
+class IncomingTransfers:
     """The incoming snapshot transfers of one member.
 
     Args:
@@ -99,7 +99,7 @@ class Incoming:
         """
         if head.size > self._max_size:
             raise OverloadedError(
-                f"a snapshot of {head.size} bytes is larger than this member takes: raise max_snapshot_size",
+                f"a snapshot of {head.size} bytes exceeds this member's limit: raise max_snapshot_size",
                 limit="max_snapshot_size",
                 used=head.size,
                 allowed=self._max_size,

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.raft.core import Entry, Message, Snapshot
     from wetware.raft.node.store import SnapshotWriter
 
-__all__ = ["Load", "Save", "Taken", "WriteQueue"]
+__all__ = ["AdoptSnapshot", "LoadSnapshot", "Save", "WriteQueue"]
 
 
 @mypyc_attr(serializable=True)
@@ -41,7 +41,7 @@ class Save:
     responses: list[Message] = field(default_factory=list)
 
 
-class Taken:
+class AdoptSnapshot:
     """A job that makes a locally taken, fully written snapshot the current one."""
 
     def __init__(self, file: SnapshotWriter) -> None:
@@ -50,7 +50,7 @@ class Taken:
 
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
-class Load:
+class LoadSnapshot:
     """A job that reads the log's snapshot, for a follower."""
 
 
@@ -63,7 +63,7 @@ class WriteQueue:
 
     def __init__(self, *, max_bytes: int) -> None:
         self._max_bytes = max_bytes
-        self._queue: deque[tuple[Message | Taken | Load, int]] = deque()  # each with its size
+        self._queue: deque[tuple[Message | AdoptSnapshot | LoadSnapshot, int]] = deque()  # each with its size
         self.bytes = 0
 
     def __len__(self) -> int:
@@ -75,24 +75,24 @@ class WriteQueue:
         self._queue.append((message, size))
         self.bytes += size
 
-    def add(self, work: Taken | Load) -> None:
+    def add(self, work: AdoptSnapshot | LoadSnapshot) -> None:
         """Queue other work on the log."""
         self._queue.append((work, 0))
 
-    def next(self) -> Save | Taken | Load | None:
+    def next(self) -> Save | AdoptSnapshot | LoadSnapshot | None:
         """Remove and return the next write, or None."""
         queue = self._queue
         if not queue:
             return None
         first, _ = queue[0]
-        if isinstance(first, Taken | Load):
+        if isinstance(first, AdoptSnapshot | LoadSnapshot):
             queue.popleft()
             return first
         save = Save()
         size = 0
         while queue:
             message, one = queue[0]
-            if isinstance(message, Taken | Load):
+            if isinstance(message, AdoptSnapshot | LoadSnapshot):
                 break
             begun = save.responses or save.entries or save.hard_state is not None
             if begun and (message.snapshot is not None or size + one > self._max_bytes):
