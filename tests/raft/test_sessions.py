@@ -143,7 +143,7 @@ def test_malformed_command_is_not_executed(data):
 
 
 def test_nonce_length_is_limited():
-    with pytest.raises(LocalError, match="at most 64"):
+    with pytest.raises(LocalError, match=r"too long: 65 bytes \(maximum 64\)"):
         open_session(b"n" * 65)
 
 

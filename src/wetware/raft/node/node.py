@@ -239,7 +239,7 @@ class Node(Receiving):
                 )
             if member.core.lead != NOBODY:
                 with contextlib.suppress(DroppedError):
-                    self._safely(lambda: member.core.transfer_leader(target))
+                    self._run_peer_work(lambda: member.core.transfer_leader(target))
             await self._leader_change(min(left, self.options.election_seconds))
         return target
 
