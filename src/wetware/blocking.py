@@ -1,4 +1,4 @@
-"""`wetware.run` for synchronous programs and notebooks, backed by one node in a background thread."""
+"""Provides `wetware.run` for synchronous programs and notebooks, using a node in a background thread."""
 
 from __future__ import annotations
 

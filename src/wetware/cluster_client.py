@@ -73,7 +73,7 @@ In a rolling restart, every node may come back at a new address. A client that k
 would find no node when its own one stops.
 """
 MEMBERS_PER_INTERVAL: Final = 5
-"""Larger clusters are polled proportionally less often."""
+"""The cluster size above which the member list is refreshed proportionally less often."""
 MAX_CONSECUTIVE_FAILOVERS: Final = 8
 """The number of nodes that may be lost in quick succession before a request fails."""
 _OPTIONS: Final = Options(keep_alive=KEEP_ALIVE, patience=15.0 - KEEP_ALIVE)

@@ -368,7 +368,7 @@ class Cluster:
         return found
 
     async def _why_silent(self, address: Address) -> str:
-        """Explain why a configured peer address does not respond; empty if a member or this node responds."""
+        """Explain why a configured peer address does not respond, or return "" if it works."""
         parts = self._running
         found = await why_silent(address, parts.listener.tls, parts.peers.ring, self.ns)
         if isinstance(found, str):

@@ -23,10 +23,10 @@ __all__ = ["Features", "GuestsWithFeatures", "grant_names"]
 
 
 class Features:
-    """The built-in extensions of one node. Each is handed the ones that it depends on.
+    """The built-in extensions of one node. Each extension receives its dependencies as arguments.
 
     Attributes:
-        ordered: all of them, in the order in which they start.
+        ordered: all extensions, in startup order.
     """
 
     def __init__(self, guests: Guests, data: Path | None, etcd: str) -> None:
@@ -62,16 +62,16 @@ def grant_names() -> frozenset[str]:
 
 
 class GuestsWithFeatures(Guests):
-    """`Node.guests` with the attributes that programs written for earlier versions use.
+    """Adds the attributes to `Node.guests` that programs written for earlier versions use.
 
-    wetware itself does not use them: an extension is handed what it needs.
+    wetware itself does not use these attributes: extensions receive their dependencies as arguments.
     """
 
     features: Features
 
     @property
     def store(self) -> ClusterStore:
-        """This node's part in the key-value store."""
+        """This node's access to the key-value store."""
         return self.features.kv.store
 
     @property

@@ -27,11 +27,11 @@ class WorkMethods:
     """An account's job queues, services, durable functions and secrets."""
 
     def _work_access(self) -> Access:
-        """Return the access to the account's records of work."""
+        """Return the `Access` object through which the account's work records are read and written."""
         raise NotImplementedError
 
     async def _checked_access(self) -> Access:
-        """Return `_work_access`, or raise if the account cannot use it."""
+        """Return the result of `_work_access`. Raise an error if the account lacks the required grant."""
         return self._work_access()
 
     async def jobs(self, name: str) -> Jobs:

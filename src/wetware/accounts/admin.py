@@ -41,7 +41,7 @@ _COUNTED_KEYS: Final = "held/"
 
 
 class AccountsServer(Accounts_Server):
-    """The accounts of a node, as one of them may see them."""
+    """Serves account information and administration, limited to the rights of the calling account."""
 
     __slots__ = ("_account", "_guests", "_monitor", "_policy", "_refusal", "_secrets", "_store")
 
@@ -113,7 +113,10 @@ class AccountsServer(Accounts_Server):
         }
 
     async def _usage(self, prefix: str) -> defaultdict[str, Counter[str]]:
-        """Measure usage by account. `prefix` restricts the records that are read to `ACCOUNT/`."""
+        """Measure the resource usage of each account.
+
+        Pass `ACCOUNT/` as `prefix` to read only one account.
+        """
         usage: defaultdict[str, Counter[str]] = defaultdict(Counter)
         for account, count in self._guests.process_counts().items():
             usage[str(account)]["processes"] = count

@@ -25,13 +25,14 @@ __all__ = ["MonitorServer"]
 
 
 class MonitorServer(Monitor_Server):
-    """The view of one account.
+    """Serves the monitoring reports that one account is allowed to see.
 
     Args:
-        work: the node's durable work.
+        work: the node's durable work extension.
         policy: the login policy.
         account: the account that has logged in.
-        introduced: True if a program can have requested the session. It then never counts as an operator's.
+        introduced: True if a program may have requested the session. Such a session never has operator
+            rights.
     """
 
     __slots__ = ("_account", "_introduced", "_policy", "_work")
@@ -43,7 +44,7 @@ class MonitorServer(Monitor_Server):
         self._introduced = introduced
 
     def _scope(self, wanted: str = "") -> str | None:
-        """Return the account whose work the caller gets, or None for all accounts."""
+        """Return the account whose work the caller may see, or None if it may see all accounts."""
         grant = self._policy.decide(self._account)
         # A leash restricts the reads of the records, and these reports would bypass it.
         if JOBS not in grant or JOBS in grant.leashes:

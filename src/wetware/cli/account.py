@@ -30,7 +30,7 @@ _IN_BYTES = {"blobs", "store", "jobs"}
 
 
 def accounts_of(session: Session) -> Accounts:
-    """Return the accounts capability of a session. Raises `LocalError` for a node that has none."""
+    """Return a session's accounts capability. Raises `LocalError` if the node is too old to have one."""
     from wetware.schema.accounts_capnp import Accounts
 
     if not session.accounts:
@@ -60,7 +60,7 @@ def _grants_text(entry: Mapping[str, Any]) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """The result of these commands, in both output forms."""
+    """The result of an account command, as text blocks and as JSON fields."""
 
     shown: Sequence[Block]
     fields: dict[str, object]
@@ -125,9 +125,10 @@ def account() -> None:
 @client_options
 @json_option
 def ls(*, on: str | None, **options: Any) -> Report:
-    """List the accounts that a node's policy names, and those that have processes or data.
+    """List the accounts in a node's policy, and all other accounts that have processes or data.
 
-    Processes and blobs are counted on that node; the store, jobs and secrets in the whole cluster.
+    Processes and blobs are counted on that node only. Store usage, jobs and secrets are counted across the
+    whole cluster.
     """
     from wetware.cli.fleet import fleet
 

@@ -171,7 +171,7 @@ async def _approve(
 
 
 def _answer_to(question: Question, answer: str, reason: str | None) -> object:
-    """Return the value to send for the words on the command line."""
+    """Convert the ANSWER and REASON arguments to the value that is sent to the program."""
     value = _parse_answer(answer)
     if reason is None and (isinstance(value, bool) or not question.approval):
         return value

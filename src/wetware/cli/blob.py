@@ -338,7 +338,7 @@ def ls(*, on: str | None, **options: Any) -> Listed:
 
 
 class Removed(Removal):
-    """The blobs that were removed, and those that no node had."""
+    """The result of `ww blob rm`: the removed blobs, and the names that were not found on any node."""
 
     KEY = "removed"
 

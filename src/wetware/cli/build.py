@@ -54,7 +54,7 @@ class Source:
 
 @dataclass(frozen=True, slots=True)
 class BuildResult:
-    """The program that a build has made.
+    """The result of a successful build.
 
     Attributes:
         path: the path of the program.

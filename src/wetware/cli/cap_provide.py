@@ -109,7 +109,7 @@ async def _serve(provider: Provider, client: ClusterClient, patience: float) -> 
 
 
 class _StatusReporter:
-    """Logs each change in which nodes have the capability and why others do not."""
+    """Logs status changes: which nodes have the capability, and why the other nodes lack it."""
 
     def __init__(self, provider: Provider) -> None:
         self._provider = provider

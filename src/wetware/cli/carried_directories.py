@@ -50,9 +50,10 @@ class CarriedDirectories:
                 self._sent[guest] = await SentDirectory.of(grant.host)
 
     async def missing(self, cluster: Fleet, volumes: Sequence[VolumeGrant]) -> dict[str, float] | None:
-        """Return, for each node that has these volumes, the fraction of the directories' data that it lacks.
+        """Return the fraction of the directories' data that each node lacks, by peer id.
 
-        Returns None if there are no volumes or directories. Unreachable nodes are omitted.
+        Only reachable nodes that have all the given volumes are included. Returns None if there are no
+        volumes or directories.
         """
         if not volumes and not self._sent:
             return None

@@ -56,7 +56,10 @@ class Finding:
 
 
 def examine(what: str, survey: Survey | None = None) -> Finding:
-    """Run one of `CHECKS`, using `survey` for those on the cluster. An error becomes a finding."""
+    """Run the named check, and report any error as a finding.
+
+    Cluster checks get their result from `survey`.
+    """
     try:
         check = CHECKS[what]
         state, found, todo = check() if check else (survey or Survey()).outcomes[what]

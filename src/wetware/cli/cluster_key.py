@@ -205,7 +205,10 @@ def rotate(*, step: str | None, force: bool, **options: Any) -> KeyShown:
 
 
 def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bool:
-    """Raise `CommandError` if a secret needs one of these keys. Return False if there is no node to ask."""
+    """Raise `CommandError` if a secret is still encrypted with a dropped key.
+
+    Returns False if the check was skipped because no node is available.
+    """
     from wetware.cli.account import accounts_of
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 

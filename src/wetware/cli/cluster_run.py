@@ -292,7 +292,10 @@ async def _run(
 async def _spawn_all(
     cluster: Fleet, rows: Sequence[NodeRow], job: _Job, program: ProgramSource | Cid
 ) -> list[RemoteProcess]:
-    """Start one process per row (rows may repeat a node). If any fails to start, kill the others."""
+    """Start one process for each entry of `rows`, which may list a node several times.
+
+    If any process fails to start, the others are killed.
+    """
     from wetware.cli.render import note
 
     async def notify() -> None:

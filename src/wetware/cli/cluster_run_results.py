@@ -64,7 +64,7 @@ class Ran:
         return self.interrupted or next((code for *_, end in self.ends if (code := end.exit_status)), 0)
 
     def blocks(self) -> Sequence[Block]:
-        """Return a line for each exit reason that the exit code does not convey."""
+        """Return one line for each process whose exit reason is not evident from the exit code."""
         if self.interrupted:
             return []
         several = len(self.ends) > 1

@@ -185,7 +185,7 @@ class Ended:
         return next((code for _, reason in self.ends if (code := reason.exit_status)), 0)
 
     def blocks(self) -> Sequence[Block]:
-        """Return a line for one process, a table for several."""
+        """Return one line of text for a single process, or a table for several processes."""
         if len(self.ends) == 1:
             return [Text(str(self.ends[0][1]))]
         return [Table("ended", ("process", "reason"), [(name, str(reason)) for name, reason in self.ends])]

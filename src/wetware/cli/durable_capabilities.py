@@ -21,7 +21,7 @@ capability_option = click.option(
 
 
 async def capabilities_given(client: ClusterClient, words: Sequence[str]) -> dict[str, Any]:
-    """Return the keyword argument `capabilities` for the option's values; nothing if there are none."""
+    """Convert the `--capability` values to `{"capabilities": ...}`, or to an empty dict if there are none."""
     found: dict[str, object] = {}
     for word in words:
         variable, _, what = word.partition("=")

@@ -265,7 +265,7 @@ def _announce_site(site: Site, interrupts: Interrupts) -> None:
 
 
 def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
-    """Return a hint if a failed program requested its session but was not granted an executor.
+    """Return a hint about `--grant executor` if a program failed after it requested its session.
 
     Python programs get no hint, because their interpreter explains a missing grant itself.
     """

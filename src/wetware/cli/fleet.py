@@ -155,7 +155,7 @@ class Fleet:
     async def processes(
         self, rows: Iterable[NodeRow], *, ended: bool = False
     ) -> tuple[dict[str, list[ProcessInfo]], list[Unreachable]]:
-        """List each node's processes in pid order. With `ended`, include exited ones that it remembers."""
+        """List each node's processes in pid order. With `ended`, include recently exited processes."""
 
         async def ask(node: RemoteNode) -> list[ProcessInfo]:
             living = await node.ps()

@@ -87,7 +87,7 @@ def _value(word: str) -> object:
 
 
 def _source(file: str) -> str:
-    """Return the text of a file; or the word itself if it can only be a registered function."""
+    """Return the source in a file, or the argument itself if it is the name of a registered function."""
     from importlib.util import decode_source
 
     if file.isidentifier() and not Path(file).is_file():
@@ -110,9 +110,9 @@ def _source(file: str) -> str:
 @client_options
 @json_option
 def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> Outcome:
-    """Start the last function in FILE, or a registered function, and print the name of this start.
+    """Start the last function defined in FILE, or a registered function, and print the instance name.
 
-    Each of the ARGUMENTS is JSON, or else text.
+    Each of the ARGUMENTS is parsed as JSON if possible, and is otherwise passed as text.
     """
     source, options = _source(file), {key: given.pop(key) for key in _CONNECTION}
 
@@ -209,7 +209,7 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
 
 
 def _as_json(value: object) -> object:
-    """Return the value, or None if JSON cannot hold it."""
+    """Return the value if it is JSON-serializable, otherwise None."""
     try:
         json.dumps(value, allow_nan=False)
     except (TypeError, ValueError):
@@ -226,16 +226,17 @@ def _as_json(value: object) -> object:
 @client_options
 @json_option
 def answer(*, address: str, value: str, **options: Any) -> Outcome:
-    """Answer the `expect` at ADDRESS with VALUE: JSON, or else text.
+    """Send VALUE to the function whose `expect` call is waiting at ADDRESS.
 
-    Questions to people are answered with `ww approve`.
+    VALUE is parsed as JSON if possible, and is otherwise sent as text. To answer a question that is addressed
+    to a person, use `ww approve`.
     """
     _with_client(lambda client: client.functions.answer(address, _value(value)), options)
     return Outcome([], {"address": address})
 
 
 class Cancelled(Removal):
-    """Functions that were cancelled, and those that had finished or did not exist."""
+    """The result of `ww function cancel`: the cancelled functions, and the finished or unknown ones."""
 
     KEY = "cancelled"
 
@@ -257,7 +258,7 @@ def cancel(*, names: tuple[str, ...], **options: Any) -> Cancelled:
 
 
 class Removed(Removal):
-    """Functions that were removed, and those that did not exist."""
+    """The result of `ww function rm`: the removed functions, and the names that were not found."""
 
     KEY = "removed"
 

@@ -34,7 +34,7 @@ class Help:
 
 
 def _complete(ctx: click.Context, _parameter: click.Parameter, prefix: str) -> list[CompletionItem]:
-    """Return the subcommands of the group typed so far whose names start with `prefix`."""
+    """Return the completions for a subcommand name that starts with `prefix`."""
     context = _context(ctx.find_root(), ctx.params.get("command") or ())
     group = context.command
     if not isinstance(group, click.Group):

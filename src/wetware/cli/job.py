@@ -116,7 +116,7 @@ def use(*, queue: str, file: str, **given: Any) -> Silent:
 
 @dataclass(frozen=True, slots=True)
 class Added(Silent):
-    """The number of new jobs, and of keys that already existed."""
+    """The result of `ww job add`: how many jobs were added, and how many keys already existed."""
 
     added: int
     existing: int
@@ -152,7 +152,10 @@ class Added(Silent):
 @client_options
 @json_option
 def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> Added:
-    """Add a job for each KEY, which is also its item, and for each item of a file."""
+    """Add one job for each KEY, and one for each item in the --from file.
+
+    A job that is given as KEY gets the key as its item.
+    """
     if not keys and source is None:
         raise click.UsageError("give job keys, or a file with --from (- for stdin)")
     items: dict[str, Any] = {key: key for key in keys}
@@ -224,7 +227,7 @@ class Shown(Silent):
 @client_options
 @json_option
 def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Shown:
-    """Show the state of job KEY, why it waits, its attempts, and its value and files."""
+    """Show the state, attempts, value and files of job KEY. For a waiting job, also show the reason."""
 
     async def read(jobs: Jobs) -> Shown:
         if (state := await jobs.state(key)) is None:
@@ -253,7 +256,7 @@ def _save(files: Mapping[str, bytes], directory: Path) -> None:
 
 
 class Cancelled(Removal):
-    """Jobs that were cancelled, and keys without a waiting or running job."""
+    """The result of `ww job cancel`: the cancelled jobs, and the keys that had no unfinished job."""
 
     KEY = "cancelled"
 
@@ -264,7 +267,7 @@ class Cancelled(Removal):
 @client_options
 @json_option
 def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
-    """Cancel unfinished jobs. They count as failed, and `ww job retry` adds them again."""
+    """Cancel unfinished jobs. A cancelled job counts as failed, so `ww job retry` can run it again."""
 
     async def cancel_all(jobs: Jobs) -> Cancelled:
         cancelled = [key for key in keys if await jobs.cancel(key)]
@@ -288,7 +291,10 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
 @client_options
 @json_option
 def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: Any) -> Silent:
-    """Create or replace the schedule KEY, whose jobs get ITEM. `ww job ls QUEUE` lists schedules."""
+    """Create or replace the schedule KEY, which adds a job with ITEM as its input at each run time.
+
+    `ww job ls QUEUE` lists the schedules of a queue.
+    """
     if [given["every"] is not None, bool(given["cron"]), remove].count(True) != 1:
         raise click.UsageError("give one of --every, --cron and --remove")
 

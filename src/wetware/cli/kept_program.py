@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 __all__ = ["cid_of", "fetch", "find_holder"]
 
 _MIN_CID_LENGTH = 60
-"""The minimum length of a program's CID. Few file names are this long without a dot or a slash."""
+"""The minimum length of a program's CID. Shorter arguments are treated as file names."""
 
 
 def cid_of(file: str) -> Cid | None:

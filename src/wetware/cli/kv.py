@@ -135,7 +135,7 @@ class Done:
         return ExitCode.OK if self.committed else ExitCode.FAILED
 
     def blocks(self) -> Sequence[Block]:
-        """Return the version of the written keys, or the current versions of the expected keys."""
+        """Return the new version on success, or the keys' current versions if a version check failed."""
         if self.committed:
             return [Text(str(self.committed.revision))]
         return [_table("nothing was written; current versions of the expected keys", self.committed.found)]
@@ -177,7 +177,7 @@ def put(*, key: str, value: str, expected: int | None, **options: Any) -> Done:
 
 
 class Deleted(Removal):
-    """Keys that were deleted, and those that did not exist."""
+    """The result of `ww kv rm`: the deleted keys, and the keys that were not found."""
 
     KEY = "deleted"
 
@@ -333,8 +333,8 @@ class Recovered:
 def recover(**options: Any) -> Recovered:
     """Start a new store from the newest reachable replica, after the quorum is lost for good.
 
-    The last writes may be missing. Nodes of the old store that return set their data aside, and join the new
-    one. The command refuses while the store has a quorum.
+    The last writes may be missing. If nodes of the old store come back, they set their data aside and join
+    the new store. The command fails if the store still has a quorum.
     """
 
     async def request() -> str:

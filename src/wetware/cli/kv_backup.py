@@ -78,10 +78,10 @@ def _progress(action: str) -> Iterator[Callable[[str, int, int], None]]:
 @client_options
 @json_option
 def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transferred:
-    """Write a consistent copy of the running store, with the blobs that it names, to FILE.
+    """Write a consistent copy of the running store, including the blobs that it references, to FILE.
 
-    An existing FILE is replaced once the new backup is complete; - writes to stdout. Needs the grant
-    `backup`.
+    An existing FILE is replaced once the new backup is complete. If FILE is -, the backup goes to stdout.
+    Needs the grant `backup`.
     """
     from wetware.kv.backup.client import backups_of, take_backup
 
@@ -116,10 +116,10 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transfer
 @client_options
 @json_option
 def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transferred:
-    """Restore FILE into the cluster's store, which must be empty. Works with either engine.
+    """Restore FILE into the cluster's store, which must be empty. Works with the embedded store and etcd.
 
-    Keys keep their versions; new versions and fencing tokens are higher. - as FILE reads stdin. Needs the
-    grant `backup`.
+    Keys keep their versions, and later writes get higher versions and fencing tokens. If FILE is -, the
+    backup is read from stdin. Needs the grant `backup`.
     """
     from wetware.kv.backup.client import VERSION_GAP, backups_of, open_backup, restore_backup
 

@@ -27,7 +27,7 @@ _FIELDS = ("peer", "name", "role", "reachable", "lag", "revision", "keys", "byte
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """The store's identity, a row for each node or missing member, and problems that need an operator."""
+    """The result of `ww kv status`: the store's id, one row per node or missing member, and any problems."""
 
     store: str
     nodes: Sequence[dict[str, Any]]
@@ -86,7 +86,7 @@ async def read_status(store: Store) -> Status:
 @client_options
 @json_option
 def status(**options: Any) -> Status:
-    """Show each replica's role, lag in log entries and size, and data that was set aside."""
+    """Show each replica's role, size and lag (in log entries), and any old replicas that were set aside."""
     from wetware.kv import store_of
 
     async def request() -> Status:
@@ -118,7 +118,8 @@ def _member(name: str, nodes: Sequence[dict[str, Any]]) -> int:
 def remove(*, node: str, **options: Any) -> Silent:
     """Remove NODE (a name, peer id or member id) from the store's Raft group.
 
-    If the node still runs, it sets its replica aside, and rejoins as a new member if one is needed.
+    If the node is still running, it sets its replica aside. It rejoins as a new member if the store needs
+    one.
     """
     from wetware.kv import store_of
 

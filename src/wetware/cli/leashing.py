@@ -115,7 +115,7 @@ def _import_file(path: Path) -> ModuleType:
 
 
 def described(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
-    """Describe the objects' call signatures for an agent's model."""
+    """Describe the call signatures of the granted objects, as text for a language model."""
     from wetware.spawn.host_objects import exported
 
     lines = []

@@ -23,7 +23,10 @@ from wetware.cli.termination import exit_code, install
 __all__ = ["main"]
 
 GC_THRESHOLD = 50_000
-"""Allocations between garbage collections. Imports create several 100,000 objects and almost no garbage."""
+"""The number of allocations between garbage collections.
+
+It is high because imports create several hundred thousand objects and almost no garbage.
+"""
 
 
 def main(arguments: list[str] | None = None) -> None:

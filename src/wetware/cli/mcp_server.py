@@ -86,15 +86,16 @@ class _Sessions:
         self._running: set[asyncio.Task[Result]] = set()
 
     async def of(self, name: str) -> tuple[Interpreter, str]:
-        """Return a session's interpreter and, if it is new, the reason why the previous one was closed."""
+        """Return a session's interpreter, and the reason why its previous interpreter was closed, if any."""
         async with self._starting:  # without the lock, two calls with a new name would start two interpreters
             return await uninterrupted(self._get_or_start(name))
 
     async def run(self, python: Interpreter, source: str, **inputs: Any) -> Result:
-        """Run a snippet in a task of its own, which a cancelled call cancels exactly once.
+        """Run a snippet in a separate task, so that cancelling the call cancels the snippet exactly once.
 
-        anyio repeats a cancellation in every turn of the loop. A call that waited for the interruption would
-        keep the loop spinning and starve the interpreter, which is killed if it does not answer in time.
+        anyio repeats a cancellation in every iteration of the event loop. A call that waited for the
+        interruption would keep the loop spinning and starve the interpreter, which is killed if it does not
+        respond in time.
         """
         task = asyncio.create_task(python.run(source, **inputs))
         self._running.add(task)

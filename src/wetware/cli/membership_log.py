@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 __all__ = ["tell"]
 
 _RESTART_WARNING_COUNT = 3
-"""After this many quick restarts, one warning replaces the line per restart."""
+"""The number of quick restarts after which one warning is logged instead of each restart."""
 _RESTART_WINDOW_SECONDS = 60.0
 """The restart count is reset after this long without a restart."""
 _LEAVE_MESSAGES = {
@@ -83,7 +83,7 @@ class _Restarts:
         self._seen: dict[PeerId, tuple[float, int]] = {}
 
     def count(self, peer: PeerId, now: float) -> int:
-        """Record a restart, and return how many in a row came within `_RESTART_WINDOW_SECONDS`."""
+        """Record a restart, and return the node's number of consecutive quick restarts."""
         last, times = self._seen.get(peer, (now, 0))
         times = 1 if now - last > _RESTART_WINDOW_SECONDS else times + 1
         self._seen[peer] = (now, times)

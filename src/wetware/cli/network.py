@@ -95,7 +95,10 @@ def headers_by_host(given: Sequence[str], called: str) -> dict[str, dict[str, st
 
 
 def _secrets(given: Sequence[str]) -> dict[str, dict[str, str]]:
-    """Parse `HEADER=VARIABLE@HOST` values. Secrets come from variables since command lines are public."""
+    """Parse `HEADER=VARIABLE@HOST` values, and read each secret from its environment variable.
+
+    Secrets are not passed as arguments, because other users can read command lines.
+    """
     secrets = headers_by_host(given, "VARIABLE")
     for headers in secrets.values():
         for header, variable in headers.items():

@@ -82,7 +82,10 @@ class NodeRow:
 
     @property
     def has_store(self) -> bool:
-        """Whether the node has a replica of a non-empty store. Querying without one would create a store."""
+        """Whether the node has a replica of a non-empty store.
+
+        Check this before a query: querying a cluster that has no store would create one.
+        """
         from wetware.kv.core.group import Copy
 
         copy = Copy.of(self.own)

@@ -241,7 +241,7 @@ async def _list(ended: bool, on: tuple[str, ...], where: tuple[str, ...], option
 
 
 async def _failing_services(client: ClusterClient | None) -> Sequence[ServiceState]:
-    """Return this account's services that have failing replicas, or none if the store does not respond."""
+    """Return this account's services that have failing replicas; empty if the store does not respond."""
     from wetware.errors import WetwareError
 
     if client is None:  # there is no store

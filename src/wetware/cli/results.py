@@ -104,5 +104,5 @@ class Silent:
         return []
 
     def to_json(self) -> dict[str, object]:
-        """Return an empty object, unless the command has more to report."""
+        """Return an empty JSON object. Subclasses override this method to report details."""
         return {}

@@ -193,7 +193,7 @@ def trace_line(line: str) -> None:
 
 
 def read_program(stream: BinaryIO) -> bytes:
-    """Read a program from stdin. Text that is not WebAssembly or another known language is taken as Python.
+    """Read a program from stdin. Input is treated as Python unless it is recognized as another format.
 
     Raises:
         click.UsageError: stdin is a terminal, or exceeds the maximum program size.

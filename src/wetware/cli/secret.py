@@ -103,7 +103,7 @@ def ls(**options: Any) -> Names:
 
 
 class Removed(Removal):
-    """Secrets that were removed, and those that did not exist."""
+    """The result of `ww secret rm`: the removed secrets, and the names that were not found."""
 
     KEY = "removed"
 
@@ -113,7 +113,7 @@ class Removed(Removal):
 @client_options
 @json_option
 def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
-    """Remove secrets. Running work keeps the values that it has."""
+    """Remove secrets. Jobs and services that are already running keep the values that they received."""
 
     async def remove() -> Removed:
         async with connected(reconnect=True, **options) as client:

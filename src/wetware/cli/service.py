@@ -1,4 +1,4 @@
-"""`ww service`: programs of which the cluster keeps a number of replicas running."""
+"""`ww service`: run and manage replicated, long-running programs."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ __all__ = ["Output", "Services", "Started", "logs", "ls", "rm", "run", "scale", 
 
 MAX_REPLICAS = 100
 MAX_LOG_BYTES = 1 << 20
-"""The maximum size of each stream in `logs`, which is as much as nodes retain."""
+"""The maximum size of each output stream that `logs` shows. Nodes retain no more than this."""
 
 
 class _Commands(LazyGroup):
@@ -363,7 +363,7 @@ async def _output_of(client: ClusterClient, copy: CopyState) -> str:
 
 
 class Removed(Removal):
-    """Services that were removed, and those that did not exist."""
+    """The result of `ww service rm`: the removed services, and the names that were not found."""
 
     KEY = "removed"
 

@@ -131,7 +131,7 @@ class Listed:
 @blobs_option
 @json_option
 def ls(*, blobs: Path | None) -> Listed:
-    """List your saved sessions. Data that sessions share counts toward the size of each."""
+    """List your saved sessions. Data shared between sessions is included in each session's size."""
     with _saved_sessions(blobs) as kept:
         return Listed(kept.all())
 

@@ -411,7 +411,7 @@ def _signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
 
 @contextlib.contextmanager
 def _node_key(data: Path | None) -> Any:
-    """Yield the node's key from its data directory, which is locked meanwhile, or an ephemeral key."""
+    """Lock the data directory and yield the node's key. Without a directory, yield an ephemeral key."""
     from wetware.base.locks import lock
     from wetware.cluster.keys.key_file import ephemeral_key, load_or_create_key
 

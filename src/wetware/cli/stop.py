@@ -31,7 +31,10 @@ __all__ = ["Stopped", "stop"]
 _POLL_INTERVAL_SECONDS = 0.05
 """How often to check whether the nodes have exited."""
 _MIN_PREFIX_LENGTH = 4
-"""Without a minimum, `ww stop b` for a node that is down would stop any node whose id starts with "b"."""
+"""The minimum length of a peer id prefix.
+
+Without a minimum, `ww stop b` could stop any node whose id starts with "b" while the node named "b" is down.
+"""
 
 
 @dataclass(frozen=True, slots=True)

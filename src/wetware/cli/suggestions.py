@@ -33,7 +33,7 @@ _SYNONYMS: Final = {
     "key": "cluster key",
     "version": "--version",
 }
-"""Names that other tools use for `ww`'s commands, and subcommands that users may type at the top level."""
+"""Maps other tools' command names, and subcommands typed at the top level, to `ww` commands."""
 
 
 def unknown_command(name: str, path: str, known: Iterable[str]) -> CommandError:

@@ -20,11 +20,11 @@ TICK_SECONDS: float = 1.0
 POLL_INTERVAL_SECONDS: float = 0.2
 """How often to check whether there is a message to print."""
 LONG_WAIT_SECONDS: float = 5.0
-"""The end of a wait is reported too if it took longer than this."""
+"""If a wait takes longer than this, its duration is printed when it ends."""
 
 
 class Waiting:
-    """A wait that is reported to the user if it takes long.
+    """Shows a status message while a slow operation is in progress.
 
     Use it as a context manager. Leaving the block ends the wait.
     """

@@ -1,4 +1,4 @@
-"""`ww work`: list, inspect, retry and remove jobs. `ww job` has the same commands, and more."""
+"""`ww work`: list, inspect, retry and remove jobs. These commands are also available in `ww job`."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class _Commands(LazyGroup):
 
 
 class _SharedCommand(click.Command):
-    """A command of both `ww work` and `ww job`; its example names the group that was typed."""
+    """A command that `ww work` and `ww job` share. Its help example uses the group that the user typed."""
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         group = ctx.parent.info_name if ctx.parent else "work"
@@ -105,7 +105,7 @@ class Queues:
 
 
 def why_it_waits(job: JobState) -> str:
-    """Return why nodes do not start a job, and since when."""
+    """Return why a job has not started, and since when it has been waiting."""
     reasons = [f"{each} (since {created(each.since)})" if each.since else str(each) for each in job.waiting]
     if time.time() < job.due < time.time() + 1e10:  # a later date could not be formatted
         reasons.insert(0, f"{'next attempt' if job.begun else 'not before'} {created(job.due)}")
@@ -283,7 +283,7 @@ class Again:
 @client_options
 @json_option
 def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> Again:
-    """Retry the failed jobs with these keys, or all failed jobs. Their attempts are counted from zero."""
+    """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts."""
 
     async def fetch() -> Again:
         async with _jobs(queue, options) as jobs:
@@ -293,7 +293,7 @@ def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> Again:
 
 
 class Removed(Removal):
-    """Jobs that were removed, and those that did not exist."""
+    """The result of `ww job rm`: the removed jobs, and the keys that were not found."""
 
     KEY = "removed"
 

@@ -107,7 +107,10 @@ def files_given(paths: Sequence[str]) -> dict[str, bytes]:
 
 
 async def resources_given(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
-    """Pop the values of `resource_options` and `secret_option`, upload directories, and return the spec."""
+    """Build the spec for the resource and secret options, and upload the `--dir` directories.
+
+    The options are removed from `given`.
+    """
     from wetware.services.blobs.client import Blobs
     from wetware.work.access import ClientAccess
 
@@ -136,7 +139,7 @@ async def resources_given(client: ClusterClient, given: dict[str, Any]) -> dict[
 
 
 async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
-    """Return the spec for `source_options`, without defaults. `given` must contain no other options."""
+    """Build the spec for `source_options`, omitting empty values. `given` must contain no other options."""
     spec = {"files": files_given(given.pop("files")), "packages": list(given.pop("packages"))}
     found = {**spec, **await resources_given(client, given), "limits": limits_of(given)}
     return {name: value for name, value in found.items() if value}

@@ -1,4 +1,4 @@
-"""Decides which account owns the blobs that a key of the key-value store names. No I/O."""
+"""Decides which account owns the blobs that are referenced from the key-value store. No I/O."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ _OWNED: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANTS}(\w{{46,}})/")
 
 
 def key_owner(key: str) -> str:
-    """Return the account whose work, secrets or tenant prefix contain a key; empty for a shared key."""
+    """Return the account that owns a work, secret or tenant key. Return "" for a shared key."""
     found = _OWNED.match(key)
     return "" if found is None else found[1] or found[2]
 
 
 def hold_for(key: str, writer: str) -> Hold:
-    """Return the hold on the blobs that a key names: private unless the key is shared between accounts."""
+    """Return the hold for a key's referenced blobs. The hold is private unless the key is shared."""
     owner = key_owner(key)
     return Hold(owner or writer, "named", private=bool(owner))
 
 
 def holds_in(key: str, record: bytes) -> list[tuple[BlobCid, Hold]]:
-    """Parse the record of the blobs that a key names (`named_blobs.py`). Invalid lines are skipped."""
+    """Parse a key's blob reference record (see `named_blobs.py`). Invalid lines are skipped."""
     holds = []
     for line in record.decode(errors="replace").splitlines():
         cid, _, owner = line.partition(" ")

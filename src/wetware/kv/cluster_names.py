@@ -45,7 +45,7 @@ __all__ = ["ClusterNames"]
 RECORDS: Final = ".ww/names/"
 _DELETED: Final = b"deleted"
 _LEASE_SECONDS: Final = 10.0
-"""How long the names of an unreachable node last."""
+"""How long a node's names stay registered after the node becomes unreachable."""
 _RETRY_INTERVAL_SECONDS: Final = 1.0
 _REPLAY_TIMEOUT_SECONDS: Final = 10.0
 
@@ -200,10 +200,10 @@ class ClusterNames:
                 self._ahead[name] = revision
 
     async def _replay(self, name: str, revision: int) -> None:
-        """Apply the events of a record that is missing at `revision`, up to its removal.
+        """Replay the events of a record that no longer exists at `revision`, up to its removal.
 
-        Only the events show whether the name was deleted or lost. Without them, a deleted name would be
-        reported as lost, and the node of its provider would set it again.
+        Only the events show whether the name was deleted or lost. Without the replay, a deleted name would be
+        reported as lost, and the provider's node would register it again.
         """
         if name not in self._records:
             return

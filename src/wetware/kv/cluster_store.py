@@ -64,7 +64,7 @@ T = TypeVar("T")
 READ_TIMEOUT_SECONDS: Final = 10.0
 """How long a read is retried while no replica is reachable."""
 QUORUM_WAIT_SECONDS: Final = 2.0
-"""How long a request waits without a quorum: a voter may be restarting."""
+"""How long a request waits for the quorum to return, since a voter may just be restarting."""
 _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the route to the store, and of its quorum."""
 
@@ -76,7 +76,7 @@ class NoMajorityError(BrokenError):
 
 
 class ClusterStore:
-    """The cluster's store as this node reaches it; an `Engine`.
+    """An `Engine` that routes this node's requests to the cluster's store.
 
     Args:
         data: the node's data directory; None if this node holds no replica.
@@ -86,7 +86,7 @@ class ClusterStore:
 
     Attributes:
         service: creates store handles for accounts.
-        blobs: replicates the blobs that values name.
+        blobs: replicates the blobs that stored values reference.
         named: returns the local capability behind a cluster-wide name (`cluster_names.py`).
     """
 
@@ -410,7 +410,7 @@ class ClusterStore:
             )
 
     async def voters(self) -> list[str | None]:
-        """Return the peer id of each current voter, or None if it is unreachable; empty with etcd."""
+        """Return each voter's peer id, with None for an unreachable voter. With etcd, the list is empty."""
         return await self._read(self._voters)
 
     async def _voters(self, engine: Engine) -> list[str | None]:
@@ -486,11 +486,11 @@ class ClusterStore:
         return (await member.named(number=number)).capability
 
     def member(self) -> Member_Server:
-        """Return the capability through which other nodes use this node's part in the store."""
+        """Return the `Member` capability that this node serves to other nodes."""
         return MemberServer(self)
 
     async def stays(self, start: int) -> None:
-        """Wait until this node leaves. Return immediately if `start` identifies an earlier start."""
+        """Wait until this node leaves the cluster. Return immediately if it has restarted since `start`."""
         if self._neighbours is not None and self._neighbours.start == start:
             await self._closing.wait()
 

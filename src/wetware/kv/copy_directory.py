@@ -121,7 +121,10 @@ class CopyDirectory:
         write_private(self._path / "identity", "\n".join(lines).encode() + b"\n", replace=False)
 
     def put_aside(self, reason: str = "") -> str:
-        """Move the replica away, and return its new path. With a `reason`, no later one replaces it."""
+        """Move the replica to a backup directory, and return its new path.
+
+        If a `reason` is given, the backup is kept permanently. Otherwise the next call overwrites it.
+        """
         before = self._path.with_name("store.before")
         if (self._path / "identity").exists():
             numbers = itertools.count(2)
@@ -135,7 +138,7 @@ class CopyDirectory:
         return str(before)
 
     def set_aside(self) -> dict[str, str]:
-        """Return the reason for each replica that was set aside with one, by its path."""
+        """Return the replicas that were set aside permanently, as a mapping from path to reason."""
         notes = sorted(self._path.parent.glob("store.before*/REASON"))
         return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}
 
@@ -182,7 +185,7 @@ class CopyDirectory:
         write_private(self._path.with_suffix(".known"), f"{store}\n".encode(), replace=True)
 
     def log(self) -> DurableLog:
-        """Open the log. Raises `LocalError` if it is damaged, and otherwise as `DurableLog.open`."""
+        """Open the Raft log. Raises `LocalError` if it is damaged, and the errors of `DurableLog.open`."""
         if self.history() and not (self._path / "log").exists():  # a founder would start over, empty
             raise self._damaged(f"{self._path / 'log'} is missing")
         try:

@@ -56,7 +56,7 @@ __all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "describe_failure", "f
 
 _DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
 _NOTHING_FOUND: Final = bytes(8)
-"""The bytes of a `Store.CommitResults` message before and after its revision."""
+"""The constant bytes that precede and follow the revision in a `Store.CommitResults` message."""
 
 
 class _Machine:
@@ -163,7 +163,10 @@ class CommitAnswer(DeferredAnswer):
 
 
 def describe_failure(failure: BaseException) -> str:
-    """Explain a failed replica to the operator, who cannot follow the log's advice to reopen it."""
+    """Describe a replica failure for the operator.
+
+    The log's advice to reopen it is removed from the message, because the node does that automatically.
+    """
     cause = str(failure.__cause__).removesuffix(", then open the log again")
     return f"this node's replica of the store has failed ({cause}); the node reopens it automatically"
 
@@ -218,7 +221,7 @@ class EmbeddedEngine:
 
     @property
     def empty(self) -> bool:
-        """Whether nothing was ever written. It is false while logged entries wait for a quorum."""
+        """Whether the store has never been written to. Logged but uncommitted entries count as writes."""
         return not self.keyspace.revision and self.node.status().applied >= self._written
 
     async def start(self) -> None:

@@ -23,7 +23,7 @@ class Engine(Protocol):
     """
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
-        """Return the items of those keys that exist, and the store's revision."""
+        """Return the items for the given keys, omitting missing keys, and the store's revision."""
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
         """Return a page of the items with `prefix`, whether more follow, and the store's revision."""

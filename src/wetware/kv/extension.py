@@ -49,7 +49,7 @@ class KvExtension(Extension):
 
     @cached_property
     def store(self) -> ClusterStore:
-        """The store as this node reaches it. Raft is imported at the first use."""
+        """This node's access to the store. It is created on first use, to delay importing Raft."""
         from wetware.kv.cluster_store import ClusterStore
 
         return ClusterStore(self._data, self._guests.blobs, self._etcd, self._sessions())

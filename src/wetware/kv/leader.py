@@ -35,11 +35,11 @@ __all__ = ["Leader", "Neighbours"]
 _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the membership and the leases."""
 _REFUSAL_SECONDS: Final = 0.5
-"""A connection that fails faster than this was refused: the machine is up, but the node has died."""
+"""A connection attempt that fails within this time counts as refused, meaning that the node has died."""
 REPLACE_AFTER_SECONDS: Final = 5.0
-"""Silence after which a member is replaced by a node that arrived when it fell silent, or later."""
+"""How long a member must be unreachable before a newly joined node may replace it."""
 _DETECTION_SECONDS: Final = 15.0
-"""How long a dead node may still appear alive, while its replacement has already arrived."""
+"""The maximum time that failure detection takes. A replacement node may join during this time."""
 _JOIN_BACKOFF_SECONDS: Final = 3.0
 
 log: Final = logging.getLogger("wetware.store")
@@ -65,13 +65,13 @@ class Neighbours(Protocol):
 
 
 class Leader:
-    """Performs the leader's duties whenever this member leads.
+    """Manages group membership and lease expiry while this member is the Raft leader.
 
     Args:
         store: the store's id.
         engine: this member.
         neighbours: the other nodes.
-        history: returns the members' lineages, which name their nodes.
+        history: returns the members' lineages, which identify their nodes.
     """
 
     def __init__(
@@ -87,7 +87,7 @@ class Leader:
         self._homes: dict[str, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
-        """Perform the duties whenever this member leads, until cancelled."""
+        """Manage membership and leases whenever this member is the leader, until cancelled."""
         try:
             while True:
                 now = asyncio.get_running_loop().time()
@@ -150,7 +150,7 @@ class Leader:
         log.info("node %s is now a %s of the store", change.peer or f"{change.member:x}", change.goal)
 
     async def _was_wiped(self, member: int, copies: Mapping[str, Copy]) -> bool:
-        """Return whether a silent member's node is back without that member's replica."""
+        """Return whether an unreachable member's node has rejoined the cluster without its replica."""
         lineage = self._history().get(member)
         if lineage is None or lineage.peer not in copies:
             return False
@@ -169,7 +169,7 @@ class Leader:
         self._homes.pop(home, None)
 
     async def _watch(self, home: str) -> None:
-        """End the leases of a home once it has died or they have expired (invariant 2)."""
+        """Monitor the home node of leases, and end the leases when it dies or they expire (invariant 2)."""
         loop = asyncio.get_running_loop()
         peer, _, start = home.partition("/")
         lost = loop.time()

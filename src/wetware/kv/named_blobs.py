@@ -46,11 +46,14 @@ __all__ = ["NamedBlobs"]
 
 RECORDS: Final = ".ww/blobs/"
 NODE_LOST_SECONDS: Final = 60.0
-"""The silence after which a node's blobs count as lost."""
+"""How long a node must be unreachable before its blobs count as lost."""
 UNNAMED_RETENTION_SECONDS: Final = 3600.0
-"""How long a node retains a blob that no value names."""
+"""How long a node retains a blob that no stored value references."""
 RELEASE_DELAY_SECONDS: Final = 30.0
-"""The retention once an account's value was deleted. It is short: the blob still counts against a limit."""
+"""How long a blob is retained after an account has deleted the value that referenced it.
+
+The delay is short, because the blob still counts against the account's limit.
+"""
 SCAN_INTERVAL_SECONDS: Final = 5.0
 """The interval between scans of the records."""
 
@@ -58,7 +61,7 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class NamedBlobs:
-    """This node's part in replicating the blobs that values name.
+    """Replicates the blobs that stored values reference, on this node.
 
     Args:
         blobs: the node's blobs.
@@ -99,7 +102,10 @@ class NamedBlobs:
         return {RECORDS + key: lines[hold] for key, hold in holds.items()}
 
     async def _permitted(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
-        """Check that a blob may get a hold. Return None if the node's own write must leave the blob out."""
+        """Check that a hold may be placed on a blob, and return the blob with its hold.
+
+        Returns None if the node itself is writing and must omit this blob.
+        """
         fetcher = await self._blobs.opened()
         if not hold.owner:
             owner = await asyncio.to_thread(fetcher.store.private_to, cid)
@@ -144,7 +150,10 @@ class NamedBlobs:
                 return
 
     async def keep(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
-        """Fetch a blob, and add a hold on it. With `limited`, raise `LimitError` beyond the owner's limit."""
+        """Fetch a blob and add a hold on it.
+
+        With `limited`, raise `LimitError` if the owner's limit is hit.
+        """
         fetcher = await self._blobs.opened()
         limit = self._blobs.rights_of(hold.owner).limit if limited else None
         self._unnamed.pop((cid, hold), None)  # a new value is about to name it
@@ -152,7 +161,7 @@ class NamedBlobs:
         await fetcher.fetch(cid, pin=partial(fetcher.store.hold, hold=hold, limit=limit), private=True)
 
     async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
-        """Fetch a blob from a backup, and replicate it as for a write that names it."""
+        """Fetch a blob from a backup, and replicate it like a newly referenced blob."""
         fetcher = await self._blobs.opened()
         await fetcher.fetch(cid, source, pin=partial(fetcher.store.hold, hold=hold, limit=None), private=True)
         await self._copy(cid, hold, limited=False)
@@ -164,7 +173,10 @@ class NamedBlobs:
             await asyncio.to_thread(store.discard, cid, lambda hold: hold.owner == owner or hold == UNCLAIMED)
 
     async def forget_everywhere(self, cid: BlobCid, owner: str) -> None:
-        """Run `forget` on all reachable nodes. The others release the blob once they see it unnamed."""
+        """Run `forget` on all reachable nodes.
+
+        Other nodes release the blob when they find it unreferenced.
+        """
         neighbours = self._neighbours
 
         async def request(peer: str) -> None:
@@ -178,7 +190,7 @@ class NamedBlobs:
 
     # --- while a value names a blob
     def follow(self, neighbours: StoreNeighbours) -> None:
-        """Start replicating the blobs that the cluster's store names."""
+        """Start replicating the blobs that the store references."""
         self._neighbours = neighbours
         self._following = asyncio.create_task(self._follow(), name="blobs that the store names")
 
@@ -190,7 +202,7 @@ class NamedBlobs:
         self._following = self._neighbours = None
 
     async def caught_up(self) -> bool:
-        """Return whether this node, as a voter, has tried to fetch all named blobs; wait briefly for that."""
+        """Wait briefly for this voter to try fetching all referenced blobs, and return whether it has."""
         self._wanted.set()
         for _ in range(20):
             if self._fetched_as == self._store.copy:
@@ -256,7 +268,7 @@ class NamedBlobs:
         self._was_named = set(named)
 
     async def _named(self) -> dict[BlobCid, set[Hold]]:
-        """Return the blobs that values name, with their holds. Delete records that are no longer valid."""
+        """Return the referenced blobs with their holds, and delete outdated reference records."""
         named: dict[BlobCid, set[Hold]] = {}
         after, more = "", True
         while more:
@@ -275,7 +287,7 @@ class NamedBlobs:
 
 
 def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
-    """Return the nodes that may store a blob, voters first, and how many of them should."""
+    """Return the candidate nodes for a blob, voters first, and the desired number of replicas."""
     candidates = sorted(order(cid, peers), key=lambda peer: peer not in voters)
     wanted = max(len(voters), MORE_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else VOTERS)
     return candidates, min(wanted, len(candidates))

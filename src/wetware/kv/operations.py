@@ -20,7 +20,7 @@ REPORT_TIMEOUT_SECONDS: Final = 2.0
 READY_TIMEOUT_SECONDS: Final = 3.0
 SWITCH_TIMEOUT_SECONDS: Final = 15.0
 QUORUM_TIMEOUT_SECONDS: Final = 3.0
-"""Longer than an election, so that a store that is changing its leader is not taken for lost."""
+"""The timeout for a quorum check. It exceeds an election, which must not be mistaken for quorum loss."""
 
 
 class Operations:
@@ -39,7 +39,7 @@ class Operations:
         return {**sizes, "problems": [*own.problems(), *self._neighbours.policy_problems()]}
 
     async def _query(self, peer: str) -> tuple[dict[str, Any], Any]:
-        """Return a node's row of the status, and its Raft status if it has one."""
+        """Return a node's row in the status report, and its Raft status if it has a replica."""
         copy, raft, report = self._neighbours.copies().get(peer), None, None
         row = {"peer": peer, "name": self._neighbours.name(peer), "role": "spare", "reachable": False}
         with contextlib.suppress(WetwareError, TimeoutError):
@@ -189,7 +189,10 @@ class Operations:
         await (await self._neighbours.member(reachable[0]["peer"])).remove(member=member)
 
     async def not_ready(self) -> str:
-        """Return why stopping another node now could cost the quorum; empty once this node has caught up."""
+        """Return why this node is not ready, or "" once its replica has caught up.
+
+        While a node is not ready, stopping another node could cost the store its quorum.
+        """
         copy, own = self._store.copy, self._store.own
         if failure := own.failure:
             self._ready_as = None

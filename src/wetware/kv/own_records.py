@@ -35,7 +35,7 @@ class OwnRecords(Store):
         self._engine = service.engine
 
     async def get_all(self, keys: Iterable[str]) -> list[Item]:
-        """Return the items of those keys that exist."""
+        """Return the items for the given keys, omitting missing keys."""
         found, _ = await self._engine().get([RESERVED + key for key in keys])
         return _without_prefix(found)
 

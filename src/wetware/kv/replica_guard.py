@@ -34,13 +34,13 @@ __all__ = ["Quorum", "ReplicaGuard", "Verdict"]
 CHECKPOINT_INTERVAL_SECONDS: Final = 5.0
 PROBE_TIMEOUT_SECONDS: Final = 1.0
 GRACE_SECONDS: Final = 2.0
-"""Time without a quorum before a replica yields: longer than an election."""
+"""How long a replica must lack a quorum before it is set aside. This is longer than an election."""
 
 log: Final = logging.getLogger("wetware.store")
 
 
 class Quorum(NamedTuple):
-    """The group of a replica that has just confirmed its quorum."""
+    """The state of the Raft group, as reported by a replica that has just confirmed its quorum."""
 
     voters: int
     applied: int
@@ -120,7 +120,7 @@ class ReplicaGuard:
             return True
 
     def _is_clone(self, member: int, lineage: Lineage) -> bool:
-        """Return whether a lineage continues a member on another node while the original still runs."""
+        """Return whether a lineage comes from a clone: the member's original node is still running."""
         known = self.history.get(member)
         if known is None or known.peer == lineage.peer or not lineage.extends(known):
             return False
@@ -158,11 +158,11 @@ class ReplicaGuard:
 
     @property
     def has_revoked_link(self) -> bool:
-        """Whether the policy has stopped admitting a node to which Raft has a link."""
+        """Whether Raft is connected to a node that the policy no longer admits."""
         return not self._linked.isdisjoint(self._neighbours.ignored())
 
     async def quorum_at(self, peer: str) -> Quorum | None:
-        """Return the group of a node's replica; None if it cannot confirm a quorum."""
+        """Return the Raft group's state at a node, or None if that node cannot confirm a quorum."""
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 raft = await self._neighbours.holder(peer).raft()
@@ -210,7 +210,7 @@ class ReplicaGuard:
         return await self._judge(others, now)
 
     async def _judge(self, others: dict[str, int], now: float) -> Verdict | None:
-        """Apply invariant 2, and detect a removal that this member has missed."""
+        """Decide whether this replica must be set aside because of a conflict (invariant 2) or a removal."""
         me, member = self._neighbours.me, self._identity.member
         mine = await self.quorum_at(me)
         self._no_quorum_since = None if mine else self._no_quorum_since or now

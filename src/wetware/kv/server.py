@@ -154,7 +154,7 @@ class StoreService(Generic[K]):
         return self._usages[name]
 
     def granted(self, account: K, grant: Grant) -> StoreHandle | None:
-        """Return the handle that a grant gives an account; None if the grant does not include the store."""
+        """Return the store handle for an account's grant, or None if the grant excludes the store."""
         if STORE in grant:
             return self.handle(account, grant.limits.store)
         parts = [name.removeprefix(f"{STORE}:") for name in grant.names if name.startswith(f"{STORE}:")]
@@ -227,7 +227,7 @@ class StoreService(Generic[K]):
             self._checking = None
 
     def end_soon(self, lease: int) -> None:
-        """End the lease of a departed holder in the background."""
+        """End a lease in the background, after its holder has released it or disconnected."""
         task = asyncio.get_running_loop().create_task(self._end(lease), name=f"end of lease {lease}")
         self._ending.add(task)
         task.add_done_callback(self._ending.discard)
@@ -285,7 +285,7 @@ class StoreHandle(Store_Server):
         self._whole = whole
 
     def narrowed(self, prefix: str = "", *, write: bool = True) -> StoreHandle:
-        """Return a handle that reaches no more than this one."""
+        """Return a handle restricted to `prefix`. It never has more rights than this handle."""
         rules = tuple(_Rule(rule.prefix, write=write and rule.write) for rule in self._rules)
         return StoreHandle(self._service, self.holder, self._prefix + prefix, rules, whole=self._whole)
 

@@ -131,7 +131,7 @@ class LocalReplica:
         return "" if failure is None else describe_failure(failure)
 
     def problems(self) -> list[str]:
-        """Describe what needs an operator's attention."""
+        """Return the replica's problems that need an operator's attention."""
         aside = {} if self._directory is None else self._directory.set_aside()
         found = [_set_aside(path, reason) for path, reason in aside.items()]
         if self.guard is not None:
@@ -286,7 +286,7 @@ class LocalReplica:
         return identity.member
 
     async def check(self) -> None:
-        """Set this replica aside if it must yield to another store, or to another replica of its own."""
+        """Set this replica aside if another store, or another replica of the same store, takes precedence."""
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return
@@ -308,7 +308,7 @@ class LocalReplica:
             await self._close_for(guard, verdict)
 
     async def _close_for(self, guard: ReplicaGuard, verdict: Verdict | None) -> None:
-        """Close the replica; set it aside if the verdict still stands, and reopen it otherwise."""
+        """Close the replica. Then set it aside if `verdict` still applies, and otherwise reopen it."""
         async with self._opening:
             engine, identity = self.engine, self._identity
             if self.guard is not guard or engine is None or identity is None:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 __all__ = ["StoreNeighbours"]
 
 SETTLE_SECONDS: Final = 0.8
-"""The cluster counts as discovered after this long without a new node; nodes greet four times in it."""
+"""Discovery is complete after this long without a new node. Nodes send four greetings in this time."""
 DISCOVERY_TIMEOUT_SECONDS: Final = 2.0
 """The cluster counts as discovered this long after joining, even if new nodes keep appearing."""
 MAX_HEARTBEAT_LAG_SECONDS: Final = 15.0
@@ -71,7 +71,7 @@ class StoreNeighbours:
         self._admits = admits
         self._logged: set[str] = set()
         self.inherited: Mapping[str, tuple[str, int]] = {}
-        """The store and member id with which a node is admitted without `peering`, by peer id."""
+        """The voters that are admitted without the `peering` grant: (store id, member id) by peer id."""
         self.me = peers.me.text
         self.start = start
         self.ns = ns
@@ -94,7 +94,7 @@ class StoreNeighbours:
         return expected is not None and (Copy.of(record.beat.meta) or Copy())[:2] == expected
 
     def granted(self) -> set[str]:
-        """Return this node, and the live nodes that the policy grants `peering`."""
+        """Return the peer ids of this node and of all live nodes that have the `peering` grant."""
         return {each.beat.peer.text for each in self._all_records() if self._is_granted(each)}
 
     def claims(self, store: str) -> dict[str, int]:
@@ -113,7 +113,7 @@ class StoreNeighbours:
         return offers - {each.beat.peer.text for each in self._records()}
 
     def policy_problems(self) -> list[str]:
-        """Describe each live node that this node's policy does not grant `peering`, with the remedy."""
+        """Return a warning, with the remedy, for each live node that lacks the `peering` grant."""
         missing = [each for each in self._all_records() if not self._is_granted(each)]
         problems = []
         for record in sorted(missing, key=lambda each: not self._is_inherited(each))[:MAX_POLICY_PROBLEMS]:
@@ -193,7 +193,7 @@ class StoreNeighbours:
         return peer in self._reached
 
     async def have_store(self) -> bool:
-        """Query all nodes for a store: one may have just created it, ahead of its heartbeat."""
+        """Return whether any other node has a store. This queries the nodes, because heartbeats can lag."""
 
         async def has(peer: str) -> bool:
             with contextlib.suppress(WetwareError, TimeoutError):
@@ -213,7 +213,7 @@ class StoreNeighbours:
         self.heard(peer, (await self.copy(peer))[0])
 
     async def copy(self, peer: str) -> tuple[Copy, tuple[str, ...]]:
-        """Query a node's replica state, and the ids of the stores that its store has replaced."""
+        """Query a node for its replica state and for the ids of the stores that it has replaced."""
         state = await (await self.member(peer)).copy()
         return Copy(state.store, state.member, state.empty), tuple(state.replaced)
 

@@ -126,7 +126,7 @@ class Usage:
         return committed
 
     def _record(self, key: str) -> str:
-        """Return the key of a record. It is hashed, so that the record of the longest key also fits."""
+        """Return the key of the usage record for `key`. Hashing keeps it within the maximum key length."""
         return self._records + sha256(key.encode()).hexdigest()[:32]
 
     def _size(self, key: str) -> int:
@@ -134,7 +134,7 @@ class Usage:
         return 0 if held is None else held.size
 
     def _excess(self, sizes: Mapping[str, int], limits: Mapping[str, int]) -> tuple[str, int, int] | None:
-        """Return the prefix, usage and maximum of a limit that these sizes would exceed, or None."""
+        """Return (prefix, usage, maximum) for the first limit that these writes would exceed, or None."""
         for prefix, maximum in limits.items():
             if prefix not in self._totals:
                 self._totals[prefix] = sum(

@@ -27,7 +27,7 @@ __all__ = ["Access", "ClientAccess", "NodeAccess", "named"]
 T = TypeVar("T")
 
 _CHECKED_ARGUMENTS: Final = ("limits", "network", "dirs", "secrets", "secret_headers", "serve", "grants")
-"""The arguments that a node's policy can refuse. The others may be large, so they are not sent."""
+"""The arguments that a node checks against its policy. Other arguments may be large, and are not sent."""
 
 
 class Access(Protocol):
@@ -94,7 +94,7 @@ class NodeAccess:
 
 
 async def named(work: Store) -> tuple[list[str], list[str]]:
-    """Return the names of an account's queues, and those of its services."""
+    """Return the names of an account's queues and the names of its services."""
     found: list[str] = []
     after = ""
     while page := (await work.capability.list(prefix="", after=after, limit=1)).items:

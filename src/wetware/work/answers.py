@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["give_answer", "remove_all"]
 
 MAX_WAITS_AHEAD: Final = 10_000
-"""How far beyond a function's last known wait an early answer may be."""
+"""The maximum distance between a function's last known wait number and that of an early answer."""
 
 
 async def give_answer(store: Store, address: str, answer: Any, *, shown: Wait | None = None) -> bool:
@@ -62,7 +62,7 @@ async def give_answer(store: Store, address: str, answer: Any, *, shown: Wait | 
 
 
 def _is_ahead(function: Function, number: int) -> bool:
-    """Return True if the function may still reach this wait."""
+    """Return True if the function has not reached the wait with this number yet, but still may."""
     if function.turn and not (function.runtime or function.holder or function.asks):
         return False  # an older node saved it, and did not record which waits are over
     # While a turn runs, the record may lack waits below those that it lists.

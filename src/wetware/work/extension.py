@@ -85,7 +85,7 @@ class WorkExtension(Extension):
         return FunctionQuestions.for_account(self._records, self._cluster.policy, account)
 
     async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
-        """Return why this node would not start an account's work with these arguments; empty if it would."""
+        """Return why this node would refuse an account's work with these arguments, or "" if it would not."""
         from wetware.work.node.admission import Admission
 
         reason = await (self._admission or Admission(self._accounts)).refusal(account, spec)

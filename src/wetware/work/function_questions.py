@@ -30,7 +30,7 @@ POLL_INTERVAL_SECONDS: Final = 1.0
 
 
 def reaches(policy: Policy, asker: str, recipient: PeerId) -> bool:
-    """Return whether an account's questions reach a recipient. A tenant gets none from other tenants."""
+    """Return whether `recipient` may see the questions of `asker`. Tenants never see each other's."""
     if asker == str(recipient) or not policy.decide(recipient).tenant:
         return True
     grant = policy.grant_of(PeerId.parse(asker))
@@ -57,7 +57,7 @@ class FunctionQuestions:
     def for_account(
         cls, store: Callable[[], Store | None], policy: Policy, account: PeerId
     ) -> FunctionQuestions:
-        """Return the questions that may reach an account: a tenant gets none from other tenants."""
+        """Return the questions that an account may see. A tenant never sees other tenants' questions."""
 
         def name_of(asker: str) -> str:
             return next((name for name, peer in policy.names.items() if str(peer) == asker), asker)

@@ -153,7 +153,7 @@ class Functions:
 
     @property
     def capability(self) -> Server:
-        """The capability that a guest receives if this is among its `capabilities`; see `FunctionsObject`."""
+        """The capability that a guest receives when this object is granted to it; see `FunctionsObject`."""
         return exported(FunctionsObject(self))
 
     async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
@@ -186,7 +186,7 @@ class Functions:
         return await self._start(replace(_given(function, spec, "start"), arguments=list(arguments)), name)
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
-        """Start a registered function, like `start`, but never run `function` as source."""
+        """Start a registered function. Unlike `start`, this never treats `function` as source code."""
         key = f"{REGISTERED}{function}"
         valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
         if not valid or (found := await self._ask(lambda store: store.get(key))) is None:
@@ -258,7 +258,7 @@ class Functions:
         return await self._ask(listed)
 
     async def states(self) -> AsyncIterator[FunctionState]:
-        """Yield the state of each function, by name: first those that have not ended."""
+        """Yield the state of each function, in name order, starting with the unfinished functions."""
         answered = {item.key for kind in (ANSWER, EARLY) for item in await self._items(kind)}
         active = {item.key.removeprefix(FUNCTION): item.value for item in await self._items(FUNCTION)}
         ended = {item.key.removeprefix(ENDED): item.value for item in await self._items(ENDED)}
@@ -304,7 +304,10 @@ class Functions:
         return self._queue.results(after, follow=follow)
 
     async def output(self, name: str) -> tuple[str, str] | None:
-        """Return the stdout and stderr so far of an unfinished function, or else None."""
+        """Return the stdout and stderr of an unfinished function.
+
+        Return None if it is finished or unknown.
+        """
 
         async def read(store: Store) -> tuple[Item | None, Item | None]:
             return await store.get(f"{FUNCTION}{name}"), await store.get(f"{STATE}{name}")
@@ -332,9 +335,9 @@ class Functions:
             )
 
     async def cancel(self, *names: str) -> int:
-        """Cancel functions, and return how many of them had not ended.
+        """Cancel functions, and return the number of functions that were still unfinished.
 
-        Each gets a `CancelledError` and ten seconds to clean up. Its result has the reason "killed".
+        Each function gets a `CancelledError` and ten seconds to clean up. Its result has the reason "killed".
         """
         for name in names:
             _check_name(name)

@@ -39,7 +39,7 @@ MAX_ADD_BYTES: Final = (16 << 20) + 4096
 
 
 def _with_builtin_errors(method: Callable[P, Awaitable[T]]) -> Callable[P, Awaitable[T]]:
-    """Convert a method's errors to the built-in types whose messages `exported` passes on to the guest."""
+    """Convert a method's errors to built-in exception types, so that the guest receives their messages."""
 
     @wraps(method)
     async def called(*arguments: P.args, **named: P.kwargs) -> T:
@@ -97,7 +97,7 @@ class QueueObject:
 
     @_with_builtin_errors
     async def states(self, after: str = "") -> list[dict[str, Any]]:
-        """Return a page of the states of the jobs whose keys follow `after`."""
+        """Return one page of job states, starting after the key `after`."""
         found = {state.key: state async for state in self._jobs.states() if state.key > after}
         return [_state(found[key]._asdict()) for key in sorted(found)[:PAGE_SIZE]]
 
@@ -113,7 +113,7 @@ class QueueObject:
 
     @_with_builtin_errors
     async def retry(self, *keys: str) -> int:
-        """Add failed jobs again, and return their number."""
+        """Requeue failed jobs, and return how many were requeued."""
         return await self._jobs.retry(*keys)
 
     @_with_builtin_errors
@@ -130,17 +130,17 @@ class FunctionsObject:
 
     @_with_builtin_errors
     async def start(self, function: str, *arguments: Any, name: str = "") -> str:
-        """Start a function that the owner has registered, and return the name of this start."""
+        """Start a function that the owner has registered, and return the name of the new instance."""
         return await self._functions.start_registered(function, *arguments, name=name)
 
     @_with_builtin_errors
     async def cancel(self, *names: str) -> int:
-        """Cancel functions, and return how many of them had not ended."""
+        """Cancel functions, and return the number of functions that were still unfinished."""
         return await self._functions.cancel(*names)
 
     @_with_builtin_errors
     async def states(self, after: str = "") -> list[dict[str, Any]]:
-        """Return a page of the states of the functions whose names follow `after`."""
+        """Return one page of function states, starting after the name `after`."""
         found = {state.name: state async for state in self._functions.states() if state.name > after}
         return [
             _state({**asdict(found[name]), "reason": found[name].reason})
@@ -202,7 +202,7 @@ class StoreObject:
 
     @_with_builtin_errors
     async def delete(self, *keys: str) -> None:
-        """Delete keys together."""
+        """Delete keys atomically."""
         await self._store.delete(*keys)
 
     @_with_builtin_errors
@@ -212,7 +212,7 @@ class StoreObject:
         put: dict[str, bytes | str] | None = None,
         delete: list[str] | None = None,
     ) -> bool:
-        """Write and delete keys together if the expected versions match; return True if they did."""
+        """Write and delete keys atomically if the expected versions match. Return True on success."""
         return bool(await self._store.commit(expect=expect, put=put, delete=delete or ()))
 
 

@@ -23,14 +23,14 @@ __all__ = ["MAX_KEY_BYTES", "check_integer", "check_key", "check_size", "files_o
 __all__ += ["check_types", "distinct_keys", "source_of"]
 
 MAX_KEY_BYTES: Final = 940
-"""The maximum size of a queue's name and a job's key together; the store's keys also hold the account."""
+"""The maximum combined size of a queue name and a job key. It leaves room for the account in store keys."""
 _MAX_INTEGER: Final = 2**53
 
 _log: Final = logging.getLogger("wetware.jobs")
 
 
 def check_key(queue: str, key: object, *, reserve: int = 0) -> None:
-    """Check the key of a job or a schedule; `reserve` bytes are appended to it later."""
+    """Validate the key of a job or a schedule, leaving room for a suffix of `reserve` bytes."""
     if not isinstance(key, str) or not key:
         raise LocalError(f"invalid job key {key!r}: use a non-empty string")
     try:
@@ -65,7 +65,7 @@ def check_size(what: str, content: bytes, maximum: int) -> None:
 
 
 def items_of(queue: str, jobs: object) -> dict[str, Any]:
-    """Return the items by key, from a mapping or from keys alone."""
+    """Validate the `jobs` argument, a mapping or an iterable of keys, and return the items by key."""
     if isinstance(jobs, str | bytes) or not isinstance(jobs, Iterable):
         raise LocalError(f"`add` takes a list of keys or a mapping of keys to items: use add([{jobs!r:.60}])")
     pairs = list(jobs.items()) if isinstance(jobs, Mapping) else [(key, key) for key in jobs]
@@ -158,7 +158,7 @@ def _warn_about_source(source: str) -> None:
 
 
 def _names_file(program: object) -> bool:
-    """Return whether a string names a program file, rather than being source."""
+    """Return whether `program` is the path of a program file, as opposed to source code."""
     return (
         isinstance(program, str)
         and program.endswith((".py", ".wasm", ".wat"))

@@ -28,7 +28,10 @@ def read_keep(use: Item | None) -> float | None:
 
 
 def read_runs(item: Item | None, version: int | None = None) -> Runs:
-    """Read the attempts of a job. Earlier versions write a result without them, and leave stale ones."""
+    """Decode a job's attempt history. With `version`, ignore a history that belongs to another result.
+
+    Earlier versions of wetware write a result without updating the history.
+    """
     with contextlib.suppress(LocalError):
         if item is not None and version in (None, item.version):
             return Runs.read(item.value)

@@ -87,11 +87,11 @@ MAX_INLINE_ITEM_BYTES: Final = 256 * 1024
 """The maximum size of an item in the job's record. A larger item is stored as a blob."""
 MAX_ITEM_BYTES: Final = 16 * 1024 * 1024
 _BATCH_SIZE: Final = MAX_KEYS // 4
-"""The number of jobs per transaction, which compares two keys of each job and writes one, or deletes four."""
+"""The number of jobs per transaction. Each job needs up to four of the transaction's keys."""
 
 
 _ORDER_STEP_SECONDS: Final = 1e-6
-"""Seconds between the due times of jobs that are added together, which stores their order."""
+"""The offset between the due times of jobs that are added together. It preserves their order."""
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
 _KINDS_OF_A_JOB: Final = (JOB, DONE, OLD, ITEM_BLOB, RUNS)
 
@@ -185,7 +185,7 @@ class Jobs(QueueRecords):
             raise LocalError(f"{self.name!r} is the name of a service: choose another name for the queue")
 
     async def _set_expiry(self, keep: float) -> None:
-        """Make the stored results expire `keep` seconds after their end; with 0, never."""
+        """Make each stored result expire `keep` seconds after its job ended. 0 disables expiry."""
         if not keep:
             await self._delete([item.key for item in await self._items(OLD)])
             return
@@ -326,10 +326,10 @@ class Jobs(QueueRecords):
         return [Waiting(JOB, "", "the queue has no program: set one with `use`")]
 
     async def retry(self, *keys: str) -> int:
-        """Add failed jobs again, with their priority and files. Return their number.
+        """Requeue failed jobs with their original priority and files, and return how many were requeued.
 
         Args:
-            *keys: their keys; by default, all failed jobs.
+            *keys: the keys of the jobs; by default, all failed jobs.
         """
         wanted, again, runs = set(distinct_keys(keys)), 0, await self._by_key(RUNS)
         for key, item in (await self._by_key(DONE)).items():
@@ -345,7 +345,7 @@ class Jobs(QueueRecords):
         return again
 
     async def cancel(self, *keys: str) -> int:
-        """Cancel waiting or running jobs: each fails with the reason `Killed`. Return their number."""
+        """Cancel waiting or running jobs, which fail with the reason `Killed`. Return how many there were."""
         return sum([await self._cancel(key) for key in distinct_keys(keys)])
 
     async def _cancel(self, key: str) -> bool:
@@ -431,7 +431,7 @@ class Jobs(QueueRecords):
         return found
 
     async def unschedule(self, *keys: str) -> None:
-        """Remove schedules. The jobs that they have added stay."""
+        """Remove schedules. Jobs that the schedules have already added are not removed."""
         await self._delete([f"{EVERY}{key}" for key in distinct_keys(keys)])
 
     async def remove(self, *keys: str) -> None:

@@ -30,7 +30,7 @@ __all__ = ["QueueRecords"]
 T = TypeVar("T")
 
 _BATCHING_THRESHOLD: Final = 32
-"""The number of unfinished jobs above which `results` lets changes accumulate."""
+"""The number of unfinished jobs above which `results` fetches changes in batches."""
 _BATCHING_DELAY_SECONDS: Final = 0.02
 """How long changes accumulate. One response per change would slow the node down."""
 
@@ -65,7 +65,7 @@ class QueueRecords:
         return await self._ask(listed)
 
     async def _get(self, *keys: str) -> dict[str, Item]:
-        """Return the records of those keys that exist, all from one revision."""
+        """Read the given keys at a single revision, and return the existing records by key."""
 
         async def get(store: Store) -> dict[str, Item]:
             return {each.key: item_of(each) for each in (await store.capability.get(keys=keys)).items}
@@ -76,7 +76,7 @@ class QueueRecords:
         return {item.key.removeprefix(kind): item for item in await self._items(kind)}
 
     async def waiting(self) -> list[Waiting]:
-        """Return which nodes do not start this queue's jobs or schedules, why, and since when."""
+        """Return the reasons that nodes have reported for not starting this queue's jobs or schedules."""
         found = []
         for item in await self._items(WAITING):
             with contextlib.suppress(LocalError):

@@ -32,7 +32,7 @@ MAX_INLINE_BYTES: Final = 256 * 1024
 """The maximum size of the value, images and files in the record itself."""
 _WITH_DISPLAY: Final = 2
 _WITH_BLOBS: Final = 3
-"""The formats of records with images, and with blobs. Versions that lack those features reject them."""
+"""The format numbers of results with images and with blobs. Older versions reject these formats."""
 
 
 def pack(
@@ -103,13 +103,13 @@ class Packed(NamedTuple):
 async def pack_whole(
     result: Result, item: Any, *, begun: int, blobs: Callable[[], Blobs], name: str
 ) -> Packed:
-    """Encode a result, with a blob if needed.
+    """Encode a result, storing its large parts as a blob if needed.
 
-    If that cannot be stored, the result is a failure that says why.
+    If the blob cannot be stored, the encoded result is a failure that states the cause.
 
     Args:
         result: the result of the run.
-        item: the job's item; a `BlobCid` if that is a blob.
+        item: the job's item; a `BlobCid` if the item is stored as a blob.
         begun: the number of attempts.
         blobs: returns the account's blobs on this node.
         name: the name of the blob, if one is needed.

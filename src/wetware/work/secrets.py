@@ -37,7 +37,7 @@ class Secrets:
 
     @classmethod
     def at(cls, server: Server) -> Secrets:
-        """Return the secrets behind a capability of this process."""
+        """Return a `Secrets` client for a capability that is served in this process."""
         capability = SecretsClient(hook_of(server))
         return cls(lambda request: request(capability))
 
@@ -60,7 +60,7 @@ class Secrets:
         return list((await self._ask(lambda secrets: secrets.list())).names)
 
     async def remove(self, name: str) -> None:
-        """Remove a secret if it exists. Running work keeps the value that it has."""
+        """Remove a secret if it exists. Work that is already running keeps the value that it received."""
         check_name(name)
         await self._ask(lambda secrets: secrets.remove(name=name))
 

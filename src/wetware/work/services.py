@@ -59,7 +59,7 @@ MAX_INLINE_PROGRAM_BYTES: Final = 64 * 1024
 """The maximum size of a program in the version's record. A larger program is stored as a blob."""
 MAX_NAME_LENGTH: Final = 200
 REFUSAL_TIMEOUT_SECONDS: Final = 5.0
-"""How long `ready` waits for another node to take a replica that one node does not start."""
+"""How long `ready` waits for another node to start a replica after one node has refused it."""
 MAX_CONSECUTIVE_EXITS: Final = 3
 """The number of consecutive exits after which `ready` reports a replica as failing."""
 
@@ -182,7 +182,7 @@ class Service:
 
     @property
     def capability(self) -> Server:
-        """The capability that a guest receives if this is among its `capabilities`; see `ServiceObject`."""
+        """The capability that a guest receives when this object is granted to it; see `ServiceObject`."""
         return exported(ServiceObject(self))
 
     async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
@@ -381,7 +381,10 @@ class Service:
     async def _change(
         self, change: Callable[[DesiredState, _Records], _Change | None], blobs: Sequence[str] = ()
     ) -> None:
-        """Apply a change, unless it is None; compute it again if the service has changed meanwhile."""
+        """Compute and commit a change, retrying on concurrent updates.
+
+        Do nothing if `change` returns None.
+        """
         while True:
             if SERVICE not in (found := await self._records()):
                 raise self._missing()
@@ -479,7 +482,7 @@ def _state(number: int, copy: Copy, version: int) -> CopyState:
 
 
 def _is_held(state: ServiceState) -> bool:
-    """Return whether a replica has no node, and some node has reported why it does not start one."""
+    """Return whether a replica is unassigned and a node has reported a reason for not starting it."""
     return bool(state.waiting) and any(copy.state in ("waiting", "failing") for copy in state.copies)
 
 

@@ -20,7 +20,7 @@ from wetware.work.node.secret_store import check_name
 __all__ = ["NamedSpec", "blobs_in", "seconds_of", "stored_spec"]
 
 MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
-"""As for durations given as text. Listings could not show a date much further ahead."""
+"""The maximum duration, the same as for durations given as text. Listings cannot show much later dates."""
 
 
 class NamedSpec(TypedDict, total=False):

@@ -24,7 +24,10 @@ __all__ = ["submission", "task_span"]
 
 @contextmanager
 def submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[dict[str, bytes]]:
-    """Trace the write that adds work, and yield the `Runs` records, under `kind`, to write with it."""
+    """Trace the submission of work, and yield the trace link records to write along with it.
+
+    The yielded `Runs` records have keys with the prefix `kind`.
+    """
     with traced_send(queue, len(keys)) as traceparent:
         link = Runs(trace=traceparent).content() if traceparent else b""
         yield {f"{kind}{key}": link for key in keys} if link else {}

@@ -41,7 +41,10 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Session
 
     Report = Callable[[str, int, int], None]
-    """A progress callback: the unit (`bytes`, `keys` or `blobs`), how many are done, and their total."""
+    """A progress callback.
+
+    It receives the unit (`bytes`, `keys` or `blobs`), the count so far, and the total.
+    """
 
 __all__ = ["VERSION_GAP", "backups_of", "open_backup", "restore_backup", "take_backup"]
 
@@ -97,7 +100,7 @@ def _replacing(path: Path) -> Iterator[BinaryIO]:
 
 
 class _Download:
-    """One backup in progress. Items wait in `spool` until all their blobs are in the file (invariant 2)."""
+    """A backup in progress. Items are buffered in `spool` until all blobs are written (invariant 2)."""
 
     def __init__(self, writer: BackupWriter, spool: BinaryIO, report: Report) -> None:
         self._writer = writer
@@ -235,7 +238,7 @@ async def restore_backup(
 
 
 class _BackupSource(BlobSource_Server):
-    """The blobs of a backup, for a node to fetch."""
+    """Serves the blobs of a backup to the node that restores it."""
 
     __slots__ = ("_backup",)
 

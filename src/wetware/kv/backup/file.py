@@ -74,7 +74,7 @@ class BackupWriter:
         self._hash.update(content)
 
     def frame(self, kind: bytes, payload: bytes, following: int = 0) -> None:
-        """Start a frame whose payload continues with `following` bytes from `write`."""
+        """Start a frame with `payload`. The caller then appends `following` more bytes with `write`."""
         self.write(_FRAME.pack(kind, len(payload) + following) + payload)
 
     def mark(self) -> None:
@@ -165,7 +165,7 @@ class BackupReader:
         return Manifest.parse(self.read(*self.blobs[cid]))
 
     def pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
-        """Return consecutive pieces of a blob, at most `AT_ONCE` bytes."""
+        """Return `count` consecutive chunks of a blob. Their total size must not exceed `AT_ONCE` bytes."""
         manifest = self.manifest(cid)
         pieces = list(manifest.run(first, count)) if 0 < count <= manifest.count - first else []
         keys = [manifest.key(piece.entry) for piece in pieces]

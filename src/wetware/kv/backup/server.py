@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 __all__ = ["BackupServer"]
 
 MAX_TRANSFERS: Final = 4
-"""Backups and restores in progress on one node; each can hold a copy of the store in memory."""
+"""The maximum number of concurrent backups and restores. Each can hold a copy of the store in memory."""
 MAX_REVISION: Final = 1 << 62
 PEER_TIMEOUT_SECONDS: Final = 15.0
 SWITCH_ATTEMPTS: Final = 300
@@ -128,7 +128,7 @@ async def _pages(items: Iterator[Item]) -> AsyncIterator[Sequence[Item]]:
 
 
 class _Transfer:
-    """The state that backups and restores share: which blobs the items seen so far name."""
+    """The state of a backup or restore in progress: it tracks the blobs that its items reference."""
 
     def __init__(self) -> None:
         self.active = True
@@ -207,7 +207,7 @@ class _RestoreServer(Restore_Server):
         self._named: dict[BlobCid, set[Hold]] | None = None
 
     async def check_empty(self) -> None:
-        """Raise `RemoteError` if the store has data. Records that idle nodes keep are not data."""
+        """Raise `RemoteError` if the store has data. The internal records of idle nodes are ignored."""
         after, more = "", True
         while more:
             items, more, revision = await self._store.page("", after, 100)

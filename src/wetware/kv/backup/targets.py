@@ -23,7 +23,7 @@ class RestoreTarget(Protocol):
     """One restore into an engine. No reader sees any item before `commit`."""
 
     async def start(self, check_empty: Callable[[], Awaitable[None]]) -> None:
-        """Prepare the store. `check_empty` raises if it has data that the restore would destroy."""
+        """Prepare the store. `check_empty` raises an error if the restore would overwrite existing data."""
 
     async def add(self, items: Sequence[Item]) -> None:
         """Add items with their original versions."""
@@ -36,7 +36,7 @@ class RestoreTarget(Protocol):
 
 
 class EmbeddedRestore:
-    """Collects the items in memory, then creates a store from them that replaces the empty one."""
+    """Restores into the embedded engine: collects the items in memory, then replaces the empty store."""
 
     def __init__(self, replica: LocalReplica) -> None:
         self._replica = replica

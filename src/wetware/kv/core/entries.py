@@ -62,7 +62,7 @@ _DELETED, _PUT_OVERWRITTEN, _PUT_CURRENT = range(3)
 _BATCH_ITEMS: Final = 1000
 """The maximum items or events encoded or decoded in one step: about a millisecond of work."""
 _PART_BYTES: Final = 1 << 20
-"""The size at which a part of a snapshot ends."""
+"""The approximate maximum size of one part of an encoded snapshot."""
 
 
 class NewerEntryError(InternalError):

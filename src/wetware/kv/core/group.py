@@ -39,13 +39,13 @@ VOTER: Final = "ww.voter=1"
 VOTERS: Final = 3
 MORE_VOTERS: Final = 5
 LARGE_CLUSTER_NODES: Final = 7
-"""The cluster size at which `MORE_VOTERS` vote: a cluster this large often has two nodes down."""
+"""The cluster size from which `MORE_VOTERS` applies. A cluster this large often has two nodes down."""
 LOST_AFTER_SECONDS: Final = 600.0
 """Seconds of silence after which a voter counts as permanently lost."""
 
 
 class TwoStoresError(LocalError):
-    """Nodes of two clusters have met, and each cluster has a store with data."""
+    """Two clusters have merged, and each of them has its own store with data."""
 
 
 class Copy(NamedTuple):
@@ -66,7 +66,10 @@ class Copy(NamedTuple):
 
     @classmethod
     def of(cls, meta: Sequence[str]) -> Copy | None:
-        """Parse heartbeat metadata. Return None if the node has no data directory, or an unknown format."""
+        """Parse heartbeat metadata.
+
+        Return None if the node has no data directory or the format is unknown.
+        """
         for entry in meta:
             key, _, value = entry.partition("=")
             if key == COPY_KEY:

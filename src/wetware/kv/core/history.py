@@ -1,9 +1,9 @@
 """Detects replicas that were rolled back or cloned. No I/O.
 
-Raft assumes that a member never forgets. An old copy of a directory breaks that assumption, and the log alone
-does not show it. So each replica draws a random token at every start, and counts checkpoints while it runs.
-Replicas exchange what they know of all members before they exchange Raft messages. Two accounts of one member
-of which neither extends the other prove that its directory was restored or copied.
+Raft assumes that a member never loses state. Restoring an old copy of a data directory breaks that
+assumption, and the log alone does not reveal it. So each replica generates a random token at every start, and
+counts checkpoints while it runs. Replicas exchange their histories of all members before they exchange Raft
+messages. If two histories of one member diverge, its directory was restored or copied.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ History = dict[int, Lineage]
 
 
 def forks(mine: History, theirs: History) -> set[int]:
-    """Return the members of which two histories give conflicting accounts."""
+    """Return the ids of the members whose lineages diverge between the two histories."""
     shared = mine.keys() & theirs.keys()
     return {
         each for each in shared if not (mine[each].extends(theirs[each]) or theirs[each].extends(mine[each]))
@@ -68,7 +68,10 @@ def forks(mine: History, theirs: History) -> set[int]:
 
 
 def merged(mine: History, theirs: History, members: set[int]) -> History:
-    """Merge two histories without forks. Beyond `MAX_MEMBERS`, drop lineages that are not of `members`."""
+    """Merge two histories that do not conflict.
+
+    At most `MAX_MEMBERS` lineages are retained, with priority for the ids in `members`.
+    """
     both = mine | {each: new for each, new in theirs.items() if new.extends(mine.get(each, Lineage()))}
     kept = sorted(both, key=lambda each: (each not in members, each))[:MAX_MEMBERS]
     return {each: both[each] for each in kept}

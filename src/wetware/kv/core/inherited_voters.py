@@ -24,9 +24,12 @@ if TYPE_CHECKING:
 __all__ = ["RECORD_FROM_SECONDS", "RECORD_UNTIL_SECONDS", "inherit"]
 
 RECORD_FROM_SECONDS: Final = 2.0
-"""Time for all heartbeats to arrive. Without it, an impostor could be recorded before the voter is seen."""
+"""The delay before voters are recorded, so that all heartbeats can arrive.
+
+Without the delay, an impostor could be recorded before the real voter is seen.
+"""
 RECORD_UNTIL_SECONDS: Final = 60.0
-"""Time for voters that restart together with this node to return."""
+"""The end of the recording period. It gives voters that restart along with this node time to return."""
 
 
 def inherit(

@@ -269,7 +269,7 @@ class Keyspace:
         return State(self.revision, self.size, self.leases.copy(), self._rows.copy(), events)
 
     def skip(self, revisions: int) -> None:
-        """Skip revisions. Watches that started earlier fail: they may have seen changes that are lost."""
+        """Advance the revision counter. Existing watches fail, because they may have seen lost changes."""
         self.revision = self._compacted = self.revision + revisions
         self._events, self._event_bytes = [], 0
 

@@ -34,7 +34,7 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class Compactor:
-    """Compacts etcd's history, or checks that something else does.
+    """Compacts etcd's history, or warns if compaction is not configured anywhere.
 
     Args:
         keyspace: the store's keys in etcd.
@@ -65,7 +65,7 @@ class Compactor:
         return int((await self._keyspace.txn(success=[self._keyspace.read(MARKER)])).header.revision)
 
     async def compact(self, clock: Callable[[], float]) -> None:
-        """Record the current revision, and compact up to the newest one that is older than the retention."""
+        """Record the current revision, and compact the history that is older than the retention period."""
         if self._retention is None:
             return
         current, revision = await self._revision(), 0

@@ -35,12 +35,12 @@ PROBE_INTERVAL_SECONDS: Final = 0.5
 PROBE_LATE_SECONDS: Final = 1.0
 PROBE_TIMEOUT_SECONDS: Final = 5.0
 STANDBY_INTERVAL_SECONDS: Final = 5.0
-"""Probes of the other members keep their connections and tokens ready for a failover."""
+"""The probe interval for standby members. Probes keep their connections and tokens ready for a failover."""
 RETRY_INTERVAL_SECONDS: Final = 0.1
 IDLE_SECONDS: Final = 60.0
-"""Probing stops after this long without a call, and starts again with the next one."""
+"""The idle time after which health probes stop. The next call restarts them."""
 WRITE_GRACE_SECONDS: Final = 0.75
-"""Time that a pending write gets after a failover: its member may only be slow."""
+"""The grace period for a pending write after a failover, since the old member may only be slow."""
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -86,7 +86,7 @@ class Connection:
 
     # --- calls
     async def call(self, request: Callable[[Member], Awaitable[T]], *, idempotent: bool = True) -> T:
-        """Make a request at a healthy member (invariant 3). Raises `BrokenError` if there is none in time."""
+        """Send a request to a healthy member. Raises `BrokenError` if no member is available in time."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + CALL_TIMEOUT_SECONDS
         while True:
@@ -105,7 +105,10 @@ class Connection:
 
     @contextlib.asynccontextmanager
     async def pending(self, deadline: float | None = None, grace: float = 0.0) -> AsyncIterator[None]:
-        """Raise `BrokenError` in the block at the deadline, or `grace` seconds after `interrupt`."""
+        """Limit the duration of a call: raise `BrokenError` at the deadline, or after an interruption.
+
+        After `interrupt`, the call has `grace` more seconds to finish.
+        """
         timeout = asyncio.timeout_at(deadline)
         try:
             async with timeout:
@@ -150,7 +153,7 @@ class Connection:
 
     # --- health
     async def health(self) -> dict[Member, str]:
-        """Probe all members now. Return the error of each; an empty string if it is healthy."""
+        """Probe all members now. Return each member's error message, which is empty if it is healthy."""
 
         async def probe(member: Member) -> str:
             try:
@@ -203,7 +206,7 @@ class Connection:
         self._monitors, self._errors, self._current, self._healthy = {}, {}, None, False
 
     def _reconnect(self, member: Member) -> None:
-        """Replace a channel: TCP and gRPC's name resolver back off for minutes after a long outage."""
+        """Replace a member's channel, because TCP and gRPC back off for minutes after a long outage."""
         old = member.channel
         try:
             member.open()

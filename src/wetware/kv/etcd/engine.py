@@ -38,7 +38,7 @@ __all__ = ["EtcdEngine"]
 
 RENEW_RETRY_SECONDS: Final = 0.25
 _NO_REVISION: Final = -1
-"""A revision that no key has, not even a missing one."""
+"""A revision that never matches in a comparison, even for a missing key."""
 _MAX_REVISION: Final = (1 << 63) - 1
 
 log: Final = logging.getLogger("wetware.store")
@@ -64,7 +64,7 @@ class EtcdEngine:
         self._compacting = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
     async def close(self) -> None:
-        """Close the connection; the leases of this node's holders expire after their seconds."""
+        """Close the connection. Leases granted through this node expire after their TTL."""
         for task in (self._compacting, *self._held.values()):
             task.cancel()
         self._watches.close()
@@ -103,7 +103,7 @@ class EtcdEngine:
             start = f"{HIDDEN}\U0010ffff"
 
     async def snapshot(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
-        """Return the store's version, about how many items it has, and those items as of that version."""
+        """Return the store's version, the approximate item count, and an iterator over a snapshot's pages."""
         count = self.keys.read("", range_end=self.keys.end_of(""), count_only=True)
         response, numbering = await self.keys.run([count])
         revision = response.header.revision
@@ -145,7 +145,7 @@ class EtcdEngine:
         return Committed(done=False, revision=version, found=tuple(found))
 
     async def _revisions(self, expected: Mapping[str, int], numbering: Numbering) -> dict[str, int]:
-        """Map expected versions to etcd's revisions. Those of restored keys have to be looked up."""
+        """Convert expected versions to etcd revisions. For restored keys, this needs an additional read."""
         revisions = {
             key: min(version - numbering.offset, _MAX_REVISION) if version else 0
             for key, version in expected.items()

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 __all__ = ["NUMBERING_TTL_SECONDS", "EtcdKeyspace"]
 
 NUMBERING_TTL_SECONDS: Final = 1.0
-"""Watches trust the marker for this long after reading it, so a restore waits this long before it writes."""
+"""How long watches cache the numbering marker. A restore waits this long before its first write."""
 MAX_CACHED_INDEXES: Final = 2048
 
 
@@ -52,12 +52,15 @@ class EtcdKeyspace:
         return self._root + key.encode()
 
     def end_of(self, prefix: str) -> bytes:
-        """Return the first key after all keys with a prefix. UTF-8 never ends in 0xff."""
+        """Return the end of the key range for a prefix.
+
+        The last byte cannot overflow, as UTF-8 has no 0xff.
+        """
         start = self.key(prefix)
         return start[:-1] + bytes([start[-1] + 1])
 
     def name(self, found: Any) -> str:
-        """Return the store's key for one of etcd's key-values."""
+        """Return the store's key for an etcd key-value pair."""
         return bytes(found.key[len(self._root) :]).decode()
 
     def read(self, key: str, **options: Any) -> Any:
@@ -71,7 +74,7 @@ class EtcdKeyspace:
         )
 
     def delete(self, key: str, end: bytes = b"") -> Any:
-        """Build an operation that deletes a key, or the range from it to `end`."""
+        """Build an operation that deletes a key, or all keys from `key` up to `end`."""
         request = self.rpc.DeleteRangeRequest(key=self.key(key), range_end=end)
         return self.rpc.RequestOp(request_delete_range=request)
 
@@ -97,7 +100,10 @@ class EtcdKeyspace:
         *,
         idempotent: bool = True,
     ) -> Any:
-        """Run a transaction if the marker is still `numbering`. Otherwise update that, and return None."""
+        """Run a transaction on condition that the numbering marker still equals `numbering`.
+
+        If the marker has changed, update the cached numbering and return None.
+        """
         response = await self.txn(
             compare=[*compare, self.unchanged(MARKER, numbering.revision)],
             success=success,
@@ -110,7 +116,7 @@ class EtcdKeyspace:
         return response
 
     async def run(self, operations: Sequence[Any]) -> tuple[Any, Numbering]:
-        """Run idempotent operations that do not depend on the numbering; return it with the response."""
+        """Run idempotent operations that work with any numbering. Return the response and the numbering."""
         while True:
             numbering = await self.usable()
             if (response := await self.guarded(numbering, operations)) is not None:
@@ -118,7 +124,10 @@ class EtcdKeyspace:
 
     # --- the marker
     async def usable(self, *, fresh: bool = False) -> Numbering:
-        """Return the numbering; with `fresh`, a recently read one. Raises `BrokenError` during a restore."""
+        """Return the current numbering. Raises `BrokenError` during a restore.
+
+        With `fresh`, the marker is read again if the cached value has expired.
+        """
         age = asyncio.get_running_loop().time() - self._read_at
         if self.numbering.restoring or age == math.inf or (fresh and age >= NUMBERING_TTL_SECONDS):
             await self.refresh()

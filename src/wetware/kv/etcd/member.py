@@ -58,7 +58,7 @@ def check_setup(address: EtcdAddress) -> None:
 
 
 class Member:
-    """One member of an etcd cluster. Its own channel verifies its own host name under TLS.
+    """One member of an etcd cluster. Each member has its own channel, so TLS verifies its host name.
 
     Attributes:
         metadata: the gRPC metadata that each request must carry.
@@ -92,7 +92,7 @@ class Member:
 
     @property
     def metadata(self) -> tuple[tuple[str, str], ...]:
-        """The login token, and a flag that makes a member without a leader fail instead of hang."""
+        """The request metadata: the login token, and a flag that makes a leaderless member fail fast."""
         return ("hasleader", "true"), *([("token", self._token)] if self._token else [])
 
     async def call(self, request: Callable[[Member], Awaitable[T]]) -> T:

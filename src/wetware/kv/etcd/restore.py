@@ -77,7 +77,7 @@ class EtcdRestore:
         await self._keyspace.txn(compare=[self._keyspace.unchanged(MARKER, self._marker)], success=operations)
 
     async def _write(self, condition: Any, puts: dict[str, bytes]) -> int:
-        """Write keys once, also if the request is retried. Return the revision of the write."""
+        """Write keys exactly once, even if the request is retried. Return the revision of the write."""
         keys, first = self._keyspace, next(iter(puts))
         response = await keys.txn(
             compare=[condition, *([keys.unchanged(MARKER, self._marker)] if self._marker else [])],

@@ -34,7 +34,7 @@ MAX_IDLE_STREAMS: Final = 256
 
 @dataclass(slots=True, eq=False)
 class _Stream:
-    """An open watch. `partial` has the events received of a revision whose last fragment is still to come."""
+    """An open watch stream. `partial` buffers a revision's events until its last fragment arrives."""
 
     call: Any
     member: Member
@@ -124,7 +124,7 @@ class Watches:
         return await keyspace.connection.call(start)
 
     async def _receive(self, stream: _Stream) -> tuple[list[Event], int]:
-        """Read one response. Return its events, and the version up to which all were received, or 0."""
+        """Read one response. Return its events and the last fully received version (0 if there is none)."""
         keyspace, offset = self._keyspace, stream.numbering.offset
         if stream.member is not keyspace.connection.current or stream.numbering != keyspace.numbering:
             raise BrokenError("the stream is outdated")

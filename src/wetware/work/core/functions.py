@@ -66,19 +66,19 @@ DIGEST: Final = "digest/"
 ATTEMPTS: Final = "attempts/"
 REGISTERED: Final = "registered/"
 BUILT_IN: Final = ("approve", "ask", "expect", "sleep")
-"""The functions that source can call without importing them."""
+"""The helper functions that a durable function can call without importing them."""
 RUNTIME: Final = 2
 """The version of the guest runtime that this node starts functions with."""
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
 _NO_LEASE: Final = -1
-"""The `holder` in the stored form of a marked function; see `Function.content`."""
+"""The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
 _MARK: Final = "a newer version of wetware "
 
 
 def wait_number(text: str) -> int:
-    """Return the number of a wait, or 0 if the text is not one."""
+    """Parse the number of a wait. Return 0 if the text is not a valid number."""
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 10 and text[0] != "0" else 0
 
 
@@ -154,11 +154,11 @@ class Function(Task):
     closed: Mapping[str, Any] = field(default_factory=dict)
 
     def content(self) -> bytes:
-        """Encode the record. A marked one (`runtime`) gets a form that format 4 can list but never runs.
+        """Encode the record. If `runtime` is set, use a form that format 4 can list but never runs.
 
-        Its clients fail a whole listing on one unknown field, and its nodes start any function that has no
-        holder and is due or answered. So the record claims a holder that does not exist and is never due,
-        and the last entry of `stays` carries the real values and the new fields.
+        Clients of format 4 fail a whole listing on one unknown field, and its nodes start any function that
+        has no holder and is due or answered. So the encoded record has a nonexistent holder and is never due.
+        The last entry of `stays` carries the real values and the new fields.
         """
         if not self.runtime:
             return Record.content(self)
@@ -178,7 +178,7 @@ class Function(Task):
 
     @property
     def start_id(self) -> str:
-        """The identity of this start among all starts under the same name."""
+        """An id that distinguishes this instance from earlier and later ones with the same name."""
         return blake2b(repr(self.started).encode(), digest_size=6).hexdigest()
 
     @property
@@ -187,11 +187,11 @@ class Function(Task):
         return max([self.waits, *(wait_number(str(number)) for number in self.asks)])
 
     def identity(self, name: str) -> str:
-        """Return the prefix of its answer addresses, from which idempotency keys are derived too."""
+        """Return the prefix of the function's answer addresses. Idempotency keys are also derived from it."""
         return f"{name}/{self.start_id}" if self.unique else name
 
     def upgraded(self) -> Function:
-        """Return the record with which a node of this version runs it."""
+        """Return the record, upgraded to the current runtime if the function has no saved state yet."""
         if self.turn or self.runtime:
             return self
         # If an older node has attempted the first turn, repeated calls must keep the keys that it gave them.
@@ -202,7 +202,7 @@ class Function(Task):
         return number in self.asks and (number in answers or (number in early and not self.asks[number][0]))
 
     def with_report(self, report: Report, now: float) -> Function:
-        """Return the record after a report."""
+        """Return a copy of the record, updated with the waits in a report."""
         asks = {
             number: [to, what, self.asks[number][2] if number in self.asks else now]
             for number, (to, what) in report.asks.items()
@@ -220,7 +220,7 @@ class Function(Task):
         return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
 
     def changed_questions(self, report: Report) -> list[str]:
-        """Return the numbers of the waits that a lost attempt published with another question or person."""
+        """Return the numbers of the waits whose question or recipient differs from an earlier attempt."""
         published = self._published()
         return [
             number
@@ -229,7 +229,7 @@ class Function(Task):
         ]
 
     def suspended(self, report: Report, now: float, last_wait: int) -> Function:
-        """Return the record of a suspended function: it needs no node until its time, or an answer."""
+        """Return the record for the suspended function, which is idle until a timer or an answer wakes it."""
         function = self.with_report(report, now)
         return replace(
             function,
@@ -354,7 +354,10 @@ class Wait:
 
 
 def _digest(person: object, question: object) -> str:
-    """Identify a question to a person. An `expect` is answered by address, so its text does not count."""
+    """Return a hash of a question and its recipient, or "" if there is no recipient.
+
+    An `expect` call has no recipient. It is answered by address, so its text does not matter.
+    """
     return blake2b(ascii((person, question)).encode(), digest_size=16).hexdigest() if person else ""
 
 
@@ -364,7 +367,7 @@ def functions_of(account: str) -> str:
 
 
 def waits_in(place: Place, function: Function) -> list[Wait]:
-    """Return the waits of a function for answers."""
+    """Return a `Wait` for each answer that the function is waiting for."""
     prefix = function.identity(place.key)
     return [
         Wait(

@@ -30,7 +30,7 @@ _RESULTS: Final = (DONE, ENDED)
 
 @dataclass(slots=True)
 class _Usage:
-    """An account's quota, the sizes of its records by key, their total, and the total of its results."""
+    """An account's quota and usage: the size of each record, the total size, and the size of all results."""
 
     quota: int | None
     sizes: dict[str, int] = field(default_factory=dict)
@@ -60,7 +60,7 @@ class WorkQuota:
         self._usage.clear()
 
     def reload_limits(self) -> list[str]:
-        """Look up all limits again. Return the accounts that gained one, whose records need counting."""
+        """Reload all quotas. Return the accounts that newly have a quota, whose records must be counted."""
         uncounted = []
         for account, usage in list(self._usage.items()):
             limit = self._limit(account)

@@ -40,7 +40,7 @@ __all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "has_later_names"]
 __all__ += ["RUNS", "DamagedRecordError", "Runs"]
 
 JOBS: Final = "jobs"
-"""The name of the grant, and of the session's capability, for an account's records of work."""
+"""The name of the grant and of the session capability that give access to an account's work records."""
 FORM: Final = 1
 WORK: Final = "work/"
 HOLDERS: Final = "holder/"
@@ -57,7 +57,7 @@ _ACCEPTED_TYPES: Final[dict[type, tuple[type, ...]]] = {float: (int, float), typ
 
 
 class DamagedRecordError(LocalError):
-    """A record is corrupt: unlike one of a later format, no version can read it."""
+    """A record is corrupt. A record that merely has a newer format raises a plain `LocalError`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,9 +109,9 @@ def _types(kind: type) -> dict[str, tuple[type, ...]]:
 
 
 def has_later_names(spec: Mapping[str, Any], *more: str) -> bool:
-    """Return whether a spec has arguments that commit `3536b533` does not resolve, or any of `more`.
+    """Return whether a spec uses arguments that early nodes cannot resolve, or any of the names in `more`.
 
-    The record then sets its field `named`, so that nodes of that commit leave it to newer ones.
+    If so, the record sets its field `named`, so that nodes of commit `3536b533` leave it to newer nodes.
     """
     return not spec.keys().isdisjoint(("secrets", "secret_headers", "patience", *more))
 
@@ -153,11 +153,11 @@ class Job(Task):
 
 @dataclass(frozen=True, slots=True)
 class Runs(Record):
-    """The data about a job that older readers would reject in its record or its result.
+    """A job's attempt history and other details, stored separately because older readers reject them.
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
-        priority, files: those of the job, for `retry`.
+        priority, files: the job's priority and files, which `retry` reuses.
         trace: the W3C `traceparent` of the span that submitted the work, if that was traced.
     """
 
@@ -195,7 +195,7 @@ class Use(Record):
 
     @property
     def kind(self) -> str:
-        """The record's key. Nodes that would ignore some of its settings must not find it."""
+        """The key for this record. A record with newer settings gets a key that older nodes do not read."""
         return PROGRAM if self.at_once or self.rate or self.keep or self.named else USE
 
 

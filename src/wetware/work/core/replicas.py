@@ -96,7 +96,7 @@ class Version(Record):
 
 @dataclass(frozen=True, slots=True)
 class Placement(Record):
-    """A node's statement that it can run a version in place of the replica in a slot."""
+    """Records that a node has agreed to run `version` as the successor of the replica in `slot`."""
 
     version: int = 0
     slot: int = 0
@@ -125,11 +125,11 @@ class Copy(Task):
     said: str = ""
 
     def free(self) -> Copy:
-        """Return the replica without a holder."""
+        """Return a copy of the record with no node assigned."""
         return replace(self, holder=0, fence=0, ready=False, process="", address="", due=0.0)
 
     def of_version(self, version: int) -> Copy:
-        """Return the replica with another version, to which its earlier failures do not apply."""
+        """Return a copy of the record for the given version. A new version resets the failure history."""
         if version == self.version:
             return self
         return replace(self, version=version, ends=0, why="", said="", due=0.0)
@@ -156,7 +156,7 @@ def twin_of(slot: int) -> int:
 
 
 def surplus(service: Service, copies: Mapping[int, Copy]) -> int | None:
-    """Return a slot to delete: its replica was scaled away, or its twin makes it unnecessary."""
+    """Return a slot that is no longer needed after a scale-down or a replacement, or None."""
 
     def rank(slot: int) -> tuple[bool, bool, bool, int]:
         copy = copies[slot]
@@ -189,7 +189,7 @@ def next_to_replace(service: Service, copies: Mapping[int, Copy]) -> int | None:
 
 
 def rolled_back(service: Service, why: str) -> Service:
-    """Return the service after its update has failed."""
+    """Return the service record, rolled back to the previous version."""
     trouble = f"version {service.version} was rolled back: {why}"
     return replace(service, version=service.before, before=0, trouble=trouble)
 

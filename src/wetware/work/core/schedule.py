@@ -44,14 +44,14 @@ if TYPE_CHECKING:
 __all__ = ["Bounds", "Choice", "Schedule", "TurnTaken"]
 
 CHOICE_WINDOW_TASKS: Final = 16
-"""The number of leading tasks among which a node chooses at random, per competing node."""
+"""A node chooses at random among the first tasks of a queue: this many for each competing node."""
 BURST_SECONDS: Final = 0.1
-"""How far ahead a rate limit may be used up. Without bursts, a high rate would cost one claim per task."""
+"""The burst allowance of a rate limit. Without bursts, a high rate would cost one claim per task."""
 
 MAX_SPREAD_DELAYS: Final = 3
 """The maximum multiple of `spread_delay` that a node waits.
 
-Nodes with fewer tasks may be unable to take any.
+The wait is capped because the less loaded nodes may be unable to take the task.
 """
 
 
@@ -175,15 +175,15 @@ class Schedule:
         self._taking.discard(queue)
 
     def created(self, place: Place, version: int) -> None:
-        """Note the version at which a task was added, before `put`, if its record has changed since."""
+        """Record the creation version of a task that has been modified since. Call this before `put`."""
         self._created[place] = version
 
     def has(self, target: Place) -> bool:
-        """Return whether a task exists; for a place without a key, whether its queue has any."""
+        """Return whether a task exists. If `target` has no key, return whether its queue has any tasks."""
         return target in self._tasks if target.key else target.queue in self._sizes
 
     def pause(self, target: Place) -> None:
-        """Stop choosing a task; for a place without a key, all tasks of its queue."""
+        """Stop scheduling a task. If `target` has no key, stop scheduling its whole queue."""
         if not target.key:
             self._paused_queues.add(target.queue)
         elif target not in self._paused:
@@ -312,7 +312,7 @@ class Schedule:
         return None
 
     def _allows(self, queue: str, now: float, chosen: int) -> bool:
-        """Return whether the limits of a queue allow one more task after the `chosen` ones."""
+        """Return whether a queue's limits allow another task, given that `chosen` tasks were just chosen."""
         if queue in self._paused_queues:
             return False
         bounds = self._bounds[queue]
@@ -335,7 +335,10 @@ class Schedule:
         return True
 
     def _lead(self, queue: str) -> int:
-        """Return by how many tasks one more claim would put this node ahead; 0 for its first in the queue."""
+        """Return how far one more claim would put this node ahead of the least loaded node, in tasks.
+
+        Returns 0 if this node runs no task of the queue yet.
+        """
         counts = {number: sum(place.queue == queue for place in held) for number, held in self._held.items()}
         mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen)
         least = min((counts.get(number, 0) for number in self._holders if number != self.me), default=mine)
@@ -359,7 +362,7 @@ class Schedule:
         return max(now, turn.until) + count / rate
 
     def give_back(self, choice: Choice, *, changed: bool = False) -> None:
-        """Undo a choice whose claim failed. If the record has `changed`, the watch will deliver it."""
+        """Undo a choice whose claim failed. If `changed` is true, the task waits for its updated record."""
         self._taking.discard(choice.place.queue)
         self._chosen.discard(choice.place)
         known = self._tasks.get(choice.place)

@@ -43,7 +43,7 @@ _ALIASES: Final = {
 
 
 def standard_cron(line: str) -> str:
-    """Return a cron expression without aliases or ranges that end on `sun`, which older nodes reject."""
+    """Rewrite a cron expression for older nodes, which reject aliases and ranges that end in `sun`."""
     return _ALIASES.get(line.strip().lower()) or re.sub(
         r"(?<!sun)(?<!0)-sun\b", "-7", line, flags=re.IGNORECASE
     )
@@ -104,7 +104,7 @@ class Times(Task):
             yield from (minute.timestamp() + second for second in seconds)
 
     def continuing(self, before: Times) -> Times:
-        """Return this schedule with the next time of the one it replaces, if their times are the same."""
+        """Return this schedule, carrying over the next run time from `before` if the timing is unchanged."""
         if (self.every, self.cron, self.zone) != (before.every, before.cron, before.zone):
             return self
         return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)

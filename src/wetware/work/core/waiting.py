@@ -22,18 +22,18 @@ WAITING: Final = "waiting/"
 
 
 class RefusedError(RemoteError):
-    """This node's policy or installation does not allow the work. Another node may."""
+    """This node's policy or installation does not allow the work, but another node may accept it."""
 
 
 class StartError(Enum):
-    """The kinds of errors that occur before a task has started. None of them counts as an attempt."""
+    """The categories of errors that prevent a task from starting. Such errors do not count as attempts."""
 
     BUSY = auto()
     """The node has no capacity now. The task waits."""
     REFUSED = auto()
-    """The node will not start it as it is configured. The task waits for another node or another policy."""
+    """The node's configuration forbids the task. The task waits for another node or a policy change."""
     INVALID = auto()
-    """No node can start it. The task fails."""
+    """No node can start the task, so it fails."""
 
 
 def classify(error: BaseException) -> StartError:

@@ -112,7 +112,7 @@ class WorkAccounts:
         return bool(self._serve) and AddressGrants.parse(self._serve).permits(settings.place)
 
     def can_be_asked(self, account: str, person: str) -> bool:
-        """Return whether this node would show a function's question to the account called `person`."""
+        """Return whether `person` is an account that may answer questions from the functions of `account`."""
         asker = PeerId.parse(account)
         recipient = asker if self._policy.is_called(asker, person) else self._policy.names.get(person)
         with contextlib.suppress(LocalError):

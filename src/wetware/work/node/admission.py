@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["Admission", "fitted_limits"]
 
 SESSION_REUSE_SECONDS: Final = 1.0
-"""How long the jobs of an account share a session: creating one takes as long as a small job."""
+"""How long an account's jobs share one session. Creating a session takes as long as a small job."""
 
 _BOUNDED_BY_POLICY: Final = ("memory", "children", "descriptors", "deadline", "cpu", "output")
 
@@ -123,7 +123,7 @@ class Admission:
         return fitted_limits(asked, most_of(grant.limits))
 
     async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
-        """Return why this node would not start work with these arguments; empty if it would."""
+        """Return why this node would refuse work with these arguments, or "" if it would accept it."""
         try:
             self.check(account, spec)
             for names in (spec.get("secrets") or {}, *(spec.get("secret_headers") or {}).values()):
@@ -137,5 +137,5 @@ class Admission:
         return ""
 
     def can_be_asked(self, account: str, person: str) -> bool:
-        """Return whether this node would show a function's question to the account called `person`."""
+        """Return whether `person` is an account that may answer questions from the functions of `account`."""
         return self._accounts.can_be_asked(account, person)

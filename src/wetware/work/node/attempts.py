@@ -38,7 +38,7 @@ def read_stored(item: Item | None) -> Runs:
 
 
 def with_lost(runs: Runs) -> Runs:
-    """Mark the attempts that never ended as lost with their nodes."""
+    """Mark each unfinished attempt as failed because its node was lost."""
     return replace(runs, attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
 
 

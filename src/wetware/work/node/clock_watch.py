@@ -17,7 +17,7 @@ __all__ = ["ClockWatch"]
 MIN_LOGGED_JUMP_SECONDS: Final = 60.0
 """The smallest jump that is logged."""
 MAX_PLAUSIBLE_JUMP_SECONDS: Final = 30 * 86400.0
-"""The largest jump that may be a correction, such as after a virtual machine was paused."""
+"""The largest jump that is accepted as a correction, for example after a virtual machine was paused."""
 
 _log: Final = logging.getLogger("wetware.jobs")
 

@@ -62,7 +62,7 @@ __all__ = ["FunctionRunner"]
 MAX_ATTEMPTS_PER_TURN: Final = 10
 """The maximum number of attempts at one turn.
 
-A function that crashes its node would otherwise crash them all.
+Without a limit, a function that crashes its node would crash every node in turn.
 """
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -139,7 +139,7 @@ class FunctionRunner(TaskRunner[Function]):
                 self._schedule(function)
 
     def answers(self, place: Place, task: Function) -> tuple[set[str], set[str]]:
-        """Return the numbers of the waits that have answers, and of those that have early answers."""
+        """Return two sets of wait numbers: the waits with an answer, and the waits with an early answer."""
         messages = self._messages.get(place, ())
 
         def below(prefix: str) -> set[str]:

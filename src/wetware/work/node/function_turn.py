@@ -64,7 +64,7 @@ __all__ = ["Turn"]
 REPORT_INTERVAL_SECONDS: Final = 1.0
 """How often a function that cannot be suspended receives new answers and reports what blocks it."""
 NO_TIMEOUT_SECONDS: Final = 1e9
-"""Stands for no timeout. Only the account's limits and the function's own apply."""
+"""A timeout that never expires in practice. The account's and the function's limits still apply."""
 CANCEL_GRACE_SECONDS: Final = 10.0
 """How long a cancelled function may run its `finally` blocks."""
 FIRST_RETRY_SECONDS: Final = 1.0
@@ -92,12 +92,15 @@ class Session(Interpreter):
             self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
 
     async def import_built_ins(self, names: list[str]) -> None:
-        """Import built-in functions before the source runs, so that its own names take precedence."""
+        """Import the built-in helpers before the source runs, so that the source can override their names."""
         await self.run(f"from wetware.guest.functions import {', '.join(names)}", timeout=NO_TIMEOUT_SECONDS)
         self._count = 0
 
     async def offered(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
-        """Save the session provisionally, until a record in the store refers to it. Raises like `save`."""
+        """Save the session provisionally, until a stored record references it.
+
+        Raises the errors of `save`.
+        """
         return await sessions.offer(await self._take_state(), account, previous)
 
     def place(self) -> str:
@@ -182,7 +185,10 @@ class Turn:
         return Session(spawner, NO_TIMEOUT_SECONDS, spec, self._state.cid or None)
 
     async def _rehearse(self) -> None:
-        """Check that a held function could start. Resuming it here could run its code without a claim."""
+        """Check that a deferred function could start, without resuming it.
+
+        Resuming it here could run its code without a claim.
+        """
         node, spec = await self._prepare()
         if self._state.cid:
             await AccountNode(node, self._runner.sessions, self._place.account).find(self._state.cid)
@@ -272,7 +278,7 @@ class Turn:
         return await self._run(python, source, {"__arguments": list(given.arguments)})
 
     async def _resume(self, python: Session, task: Function | None) -> Result:
-        """Continue with the answers to the waits of `task`; None stands for those of the saved state."""
+        """Resume the function with the answers to the waits of `task`, or of the saved state if None."""
         if self._cancel_by == math.inf and self._is_cancelled():
             self._cancel_by = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
             return await self._run(python, CANCEL_SNIPPET, {"__answers": {}})
@@ -294,7 +300,10 @@ class Turn:
         return f"{self._place.queue}{rest}/{number}"
 
     async def _run(self, python: Session, source: str, values: dict[str, Any]) -> Result:
-        """Run a snippet, and report its line if it blocks. Raises `TimeoutError` after a cancellation."""
+        """Run a snippet, and report the source line if it blocks.
+
+        Raises `TimeoutError` if the function was cancelled and its grace period has expired.
+        """
         loop, deadline = asyncio.get_running_loop(), self._cancel_by
         if loop.time() > deadline:
             raise TimeoutError
@@ -389,9 +398,9 @@ class Turn:
             await self._worker.write({}, {}, used[first : first + batch])
 
     async def _store_report(self, report: Report) -> bool:
-        """Store why the function cannot be suspended, if that has changed.
+        """Store why the function cannot be suspended, if the reason has changed.
 
-        Return whether this node still has it.
+        Returns whether this node still holds the claim on the function.
         """
         self._runner.staying.add(self._place)
         self._runner.wakeup.set()
@@ -401,7 +410,7 @@ class Turn:
         return await self._commit(task, [])
 
     async def _commit(self, task: Function, stale_answers: list[str]) -> bool:
-        """Write the record in the middle of a turn. Return whether this node still has the function."""
+        """Write the function's record during a turn. Return whether this node still holds the claim."""
         key = str(self._place)
         write = self._worker.write_when_possible if stale_answers else self._worker.write
         try:
@@ -430,7 +439,7 @@ class Turn:
         await self._worker.write_when_possible({str(self._place): self._version}, put)
 
     async def give_up(self, holder: int) -> None:
-        """Fail the function because every attempt at this turn lost its node; `holder` is the last lease."""
+        """Fail the function because the node of every attempt was lost. `holder` is the last node's lease."""
         await self._read()
         await self.end(NodeLost(last_node(self._runs) or f"that held lease {holder}"), free=holder)
 

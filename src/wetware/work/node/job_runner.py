@@ -231,7 +231,10 @@ class JobRunner(TaskRunner[Job]):
         return node, use, item
 
     async def _rehearse(self, place: Place, task: Job) -> None:
-        """Go through the start of a held job without running its program. Raises what the start would."""
+        """Check that a deferred job could start, without running it.
+
+        Raises the same errors as a real start.
+        """
         if (use := self._use(place.queue)) is not None:
             node, use, _ = await self._prepare(place, task, use)
             await _run_nothing(node, use)
@@ -286,7 +289,7 @@ class JobRunner(TaskRunner[Job]):
         delete: list[str],
         blobs: list[str],
     ) -> None:
-        """Store the whole result if possible, and a short failure only if that alone fits."""
+        """Store the full result if there is space for it. Otherwise store the short `fallback` result."""
         # The rewrite of the attempts is a small write that shows when the store has space again.
         attempts = dict([next(iter(whole.items()))])
         if not await self.worker.write_when_possible(expect, attempts):

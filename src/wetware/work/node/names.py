@@ -61,14 +61,14 @@ class Accounts(Protocol):
         """Return whether the node grants the address of a web application."""
 
     def can_be_asked(self, account: str, person: str) -> bool:
-        """Return whether this node would show a function's question to the account called `person`."""
+        """Return whether `person` is an account that may answer questions from the functions of `account`."""
 
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
         """Return an account's HTTP capability, with secret headers by host."""
 
 
 class AccountSession(RemoteNode):
-    """An account's session on the node that runs its work. Unlike a client's, it can read the secrets."""
+    """An account's session on the node that runs its work. Unlike a client session, it can read secrets."""
 
     max_output: int | None = None
     """The policy's limit on the output of a process, which `run` stays within."""

@@ -137,7 +137,7 @@ class CopyRunner(TaskRunner[Copy]):
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
 
     async def _refusal(self, queue: str, version: Version) -> str:
-        """Return why this node cannot run a version; empty if it has every resource that it needs."""
+        """Return why this node cannot run a version, or "" if the node has all required resources."""
         try:
             if self._unmet(version):
                 return f"it needs a node where {' and '.join(version.where)}"
@@ -275,7 +275,10 @@ class CopyRunner(TaskRunner[Copy]):
         return node, version, program, await resolved(node, version.spec)
 
     async def _rehearse(self, place: Place, task: Copy) -> None:
-        """Go through the start of a held replica without running its program. Raises what the start would."""
+        """Check that a deferred replica could start, without running it.
+
+        Raises the errors of a real start.
+        """
         node, _, _, spec = await self._prepare(place, task)
         await probe_capacity(node, spec)
 
@@ -349,7 +352,10 @@ class CopyRunner(TaskRunner[Copy]):
         return False
 
     async def _hand_over(self, place: Place, run: int, wanted: int) -> None:
-        """Free a stopped replica for its successor, in the first slot: older nodes know no other one."""
+        """Release a stopped replica's record so that its successor can start.
+
+        The record is moved to the replica's first slot, because older nodes know only that slot.
+        """
         key = str(place._replace(key=str(replica_of(place.number))))
         while (found := await self.worker.read(str(place))) is not None:
             copy = Copy.read(found.value)

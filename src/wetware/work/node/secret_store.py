@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 __all__ = ["SECRETS", "KeptSecrets", "check_name"]
 
 SECRETS: Final = "secrets"
-"""The name of the grant, and of the session's capability, for an account's secrets."""
+"""The name of the grant and of the session capability that give access to an account's secrets."""
 RECORDS: Final = "secret/"
 MAX_SECRETS: Final = 256
 """The maximum number of secrets of one account."""
@@ -72,9 +72,9 @@ class Envelope(Record):
 
 
 def check_name(name: object) -> None:
-    """Raise `LocalError` for an invalid name.
+    """Raise `LocalError` if a secret's name is invalid.
 
-    The message omits it, since it may be a secret value by mistake.
+    The message omits the name, since the caller may have passed the secret value by mistake.
     """
     if not isinstance(name, str) or not _NAME.fullmatch(name):
         raise LocalError("invalid secret name: use 1 to 100 letters, digits, dots, hyphens or underscores")
@@ -206,7 +206,7 @@ class KeptSecrets:
 
     # --- key rotation
     def use_ring(self, ring: KeyRing | None) -> None:
-        """Seal with the first of these keys from now on. None means that the cluster has no key."""
+        """Use the first key of `ring` for all future encryption. None means that the cluster has no key."""
         if ring is None:
             self._ring = None
             return
@@ -219,7 +219,7 @@ class KeptSecrets:
     async def follow_rotations(self, has_store: Callable[[], bool]) -> None:
         """Re-encrypt the secrets after each `use_ring`, until cancelled.
 
-        Without `has_store`, a read would create a store.
+        Nothing is read until `has_store` returns True, because a read would create a store.
         """
         while True:
             await self._rotated.wait()

@@ -107,10 +107,10 @@ class TaskRunner(ABC, Generic[T]):
         return self._slots - len(self.running) - len(self.claiming)
 
     def spare_slots(self) -> Callable[[str], int]:
-        """Return a function that gives how many tasks an account may start although no slot is free.
+        """Return a function that tells how many extra tasks an account may start when all slots are in use.
 
         Sleeping tasks of one account would otherwise block all other accounts. An account always gets an
-        equal share of the slots, and a full set of its own while the node has idle CPU.
+        equal share of the slots. While the node has idle CPU, each account may use the full number of slots.
         """
         active = Counter(place.account for place in (*(place for place, _ in self.running), *self.claiming))
 
@@ -130,7 +130,7 @@ class TaskRunner(ABC, Generic[T]):
 
     # --- held work
     def check_queue(self, queue: str) -> None:
-        """Raise `RefusedError` if this node starts no task of a queue."""
+        """Raise `RefusedError` if this node refuses all tasks of a queue."""
         if self.worker.admission is not None:
             self.worker.admission.recent_session(queue.split("/")[1])
 
@@ -138,7 +138,7 @@ class TaskRunner(ABC, Generic[T]):
         """Raise `WetwareError` if this node should not claim a task now."""
 
     def admits(self, target: Place) -> bool:
-        """Return whether `check_queue` accepts the queue of a place, and hold the queue if not."""
+        """Return whether this node accepts the queue of `target`. If it does not, put the queue on hold."""
         target = target._replace(kind=self.kind, key="")
         try:
             self.check_queue(target.queue)
@@ -151,9 +151,12 @@ class TaskRunner(ABC, Generic[T]):
         return True
 
     def hold(self, target: Place, error: Exception, probe: Probe | None = None) -> None:
-        """Leave a task, or for an empty key its whole queue, to other nodes for a while, and store why.
+        """Put a task on hold on this node, and store the reason.
 
-        `probe` raises while the obstacle persists. It must neither run the task nor write to the store.
+        If `target` has no key, hold its whole queue.
+
+        Other nodes may still run the task. `probe` must raise an error while the obstacle persists, and must
+        neither run the task nor write to the store.
         """
         now = time.time()
         hold = self._holds.setdefault(target, _Hold(now))
@@ -191,7 +194,10 @@ class TaskRunner(ABC, Generic[T]):
         return self.schedule.has(target)
 
     def review_holds(self, *, freed: bool = False) -> None:
-        """Retry held work whose backoff has elapsed; with `freed`, also work that only lacked capacity."""
+        """Retry held work whose backoff has elapsed.
+
+        With `freed`, also retry work that waits for capacity.
+        """
         now = time.time()
         for target, hold in list(self._holds.items()):
             if not (self.has_queue(target) if hold.refused_queue else self.schedule.has(target)):
@@ -214,7 +220,10 @@ class TaskRunner(ABC, Generic[T]):
         self.wakeup.set()
 
     async def _probe(self, target: Place, hold: _Hold, probe: Probe) -> None:
-        """Resume held work if its obstacle is gone. Claiming it to find out would cost two writes."""
+        """Resume held work if its probe succeeds.
+
+        Unlike a trial claim, a probe writes nothing to the store.
+        """
         try:
             async with self._probe_slots:
                 await probe()
@@ -269,7 +278,7 @@ class TaskRunner(ABC, Generic[T]):
 
     # --- running
     async def prepare_claim(self, place: Place, task: T) -> Claim:
-        """Return the writes of a claim. Kinds that have to read the store for that override this."""
+        """Return the writes for a claim. Subclasses override this method if they need to read the store."""
         return Claim(*self.claim(place, task))
 
     def claim(self, place: Place, task: T) -> tuple[dict[str, bytes], list[str]]:

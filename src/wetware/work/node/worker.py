@@ -314,9 +314,9 @@ class Worker:
                 runner.schedule.give_back(choice, changed=choice not in free)
 
     async def _claim(self, runner: TaskRunner[Any], choices: list[Choice]) -> int:
-        """Claim the chosen tasks that no other node has claimed first, and return their number.
+        """Claim the chosen tasks that are still free, and return how many were claimed.
 
-        The tasks start when the watch delivers the changed records to `_take`.
+        The tasks start when the watch delivers the changed records.
         """
         wanted: dict[str, tuple[Choice, Claim]] = {}
         size = 0
@@ -364,7 +364,7 @@ class Worker:
         return 0
 
     async def _unclaimed(self, choices: list[Choice]) -> list[Choice]:
-        """Return the chosen tasks whose records are unchanged, so that no node has claimed them."""
+        """Return the chosen tasks that no node has claimed, judging by their record versions."""
         while True:
             try:
                 versions = {item.key: item.version for item in await self._items(choices)}
