@@ -233,7 +233,7 @@ class ClusterStore:
                 neighbours.log_policy_problems()
 
     async def _monitor(self) -> None:
-        """Periodically note new nodes, fail calls that wait without a quorum, and reopen a failed replica."""
+        """Periodically track new nodes, fail calls that lack a quorum, and reopen a failed replica."""
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
             self._neighbours.discovery_settled()  # records when new nodes appear

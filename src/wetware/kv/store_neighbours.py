@@ -83,7 +83,7 @@ class StoreNeighbours:
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
     def _records(self) -> list[Record]:
-        """Return the records of admitted nodes: any holder of the cluster key can send heartbeats."""
+        """Return the records of admitted nodes only. Any holder of the cluster key can send heartbeats."""
         return [each for each in self._all_records() if self._is_granted(each) or self._is_inherited(each)]
 
     def _is_granted(self, record: Record) -> bool:

@@ -40,7 +40,7 @@ class Access(Protocol):
         """Run a request against the blobs of a node."""
 
     async def refusal(self, spec: Mapping[str, Any], /) -> str:
-        """Return why the connected node would not start work with these arguments; empty if it would."""
+        """Return why the connected node would refuse work with these arguments, or "" if it would not."""
 
 
 class ClientAccess:

@@ -173,7 +173,7 @@ class CopyRunner(TaskRunner[Copy]):
         self._notify(place.queue)
 
     def _skip_backoff(self, place: Place) -> None:
-        """Make a failing replica due at once if the service has another version, which may fix it."""
+        """Restart a failing replica immediately if the service has a new version, which may fix it."""
         known = self._known[place.queue]
         copy, version = known.copies[place.number]
         if known.service is not None and copy.due and copy.version != known.service.version:
