@@ -27,7 +27,7 @@ CLOSE_TIMEOUT_SECONDS: Final = 5.0
 """How long to wait for the node to shut down when the program exits."""
 
 
-class _Background:
+class _BackgroundNode:
     """A node with its own thread and event loop."""
 
     def __init__(self) -> None:
@@ -60,14 +60,14 @@ class _Background:
 
 
 _lock = threading.Lock()
-_background: _Background | None = None
+_background: _BackgroundNode | None = None
 
 
-def _running() -> _Background:
+def _get_background_node() -> _BackgroundNode:
     global _background  # noqa: PLW0603 - one node per program
     with _lock:
         if _background is None or _background.pid != os.getpid():
-            _background = _Background()
+            _background = _BackgroundNode()
         if _background.closed:
             raise ClosedError(
                 "wetware.run cannot be used after its node has shut down at exit: register your atexit "
@@ -87,7 +87,7 @@ def do(work: Callable[[Node], Coroutine[Any, Any, T]]) -> T:
 
     The node starts on the first call, and shuts down when the program exits.
     """
-    background = _running()
+    background = _get_background_node()
     running = asyncio.run_coroutine_threadsafe(work(background.node), background.loop)
     try:
         return running.result()

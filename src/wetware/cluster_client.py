@@ -100,18 +100,18 @@ class ClusterClient(RemoteWorkMethods):
         self.connection = connection
         self._search: NodeSearch | None = None
         self._others: dict[PeerId, Reached | None] = {}
-        self._reaching: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._timeout = DEFAULT_TIMEOUT
         self._watching: asyncio.Task[None] | None = None
-        self._finding: asyncio.Task[None] | None = None
-        self._abandoned: Connection | None = None  # to a node that is shutting down
+        self._search_task: asyncio.Task[None] | None = None
+        self._abandoned_connection: Connection | None = None  # to a node that is shutting down
 
     async def nodes(self, **query: Any) -> list[View_Record]:
         """Return the cluster's nodes, ordered by peer id, or as selected by a `View.iter` query."""
         return await self._repeat(lambda: self._nodes(query))
 
     async def _nodes(self, query: dict[str, Any]) -> list[View_Record]:
-        collected, address = _Collector(), self.address
+        collected, address = _RecordCollector(), self.address
         await self.session.view.iter(
             handler=collected, selector=query.get("selector"), constraints=query.get("constraints", ())
         )
@@ -128,15 +128,17 @@ class ClusterClient(RemoteWorkMethods):
         """
         from wetware.client.remote import RemoteNode
 
-        await self._connected()
+        await self._wait_connected()
         return RemoteNode(self.session)
 
-    async def _connected(self) -> None:
+    async def _wait_connected(self) -> None:
         """Wait until a node is connected. Raises the same errors as `reached`."""
-        while self._search is not None and (self.connection.is_closed or self.connection is self._abandoned):
-            if self._finding is None or self._finding.done():
-                self._finding = asyncio.create_task(self._find(self._search), name="find another node")
-            finding = self._finding
+        while self._search is not None and (
+            self.connection.is_closed or self.connection is self._abandoned_connection
+        ):
+            if self._search_task is None or self._search_task.done():
+                self._search_task = asyncio.create_task(self._find(self._search), name="find another node")
+            finding = self._search_task
             await asyncio.wait([finding])
             if finding.cancelled():
                 raise ClosedError("the client was closed while it looked for another node")
@@ -157,7 +159,7 @@ class ClusterClient(RemoteWorkMethods):
 
         search = self._search
         # a concurrent caller would mistake the placeholder for an unreachable node
-        async with self._reaching[peer]:
+        async with self._connect_locks[peer]:
             known = self._others.get(peer)
             if search is not None and (peer not in self._others or (known and known.connection.is_closed)):
                 self._others[peer] = known = None
@@ -228,7 +230,7 @@ class ClusterClient(RemoteWorkMethods):
         backoff = ExponentialBackoff(0.05, 1.0)
         losses = 0
         while True:
-            await self._connected()
+            await self._wait_connected()
             connection, node, began = self.connection, self.node, loop.time()
             try:
                 return await question()
@@ -238,7 +240,7 @@ class ClusterClient(RemoteWorkMethods):
                 if not connection.is_closed:
                     if not isinstance(error, NodeLostError) or error.node != str(node):
                         raise  # the failure is behind the node, so another node would not help
-                    self._abandoned = connection
+                    self._abandoned_connection = connection
                 if loop.time() - began > self._timeout:
                     losses = 0
                     backoff.reset()
@@ -249,7 +251,7 @@ class ClusterClient(RemoteWorkMethods):
                 await asyncio.sleep(backoff.wait())
 
     @contextlib.asynccontextmanager
-    async def _failing_over(self, search: NodeSearch, timeout: float) -> AsyncIterator[None]:  # noqa: ASYNC109 - stored, not awaited
+    async def _enable_failover(self, search: NodeSearch, timeout: float) -> AsyncIterator[None]:  # noqa: ASYNC109 - stored, not awaited
         """Enable failover for the duration of the block."""
         self._search, self._timeout = search, timeout
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
@@ -258,7 +260,7 @@ class ClusterClient(RemoteWorkMethods):
             yield
         finally:
             self._search = None
-            tasks = [task for task in (cutting, self._watching, self._finding) if task is not None]
+            tasks = [task for task in (cutting, self._watching, self._search_task) if task is not None]
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -274,7 +276,7 @@ class ClusterClient(RemoteWorkMethods):
                 async with asyncio.timeout(REFRESH_INTERVAL_SECONDS * max(members / MEMBERS_PER_INTERVAL, 1)):
                     await connection.closed()
         with contextlib.suppress(WetwareError):  # the next request searches again, and gets the error
-            await self._connected()
+            await self._wait_connected()
 
     async def _find(self, search: NodeSearch) -> None:
         found = await search.find(self._timeout, lost=self.node)
@@ -299,7 +301,7 @@ class ClusterClient(RemoteWorkMethods):
         return None
 
 
-class _Collector(View_Handler_Server):
+class _RecordCollector(View_Handler_Server):
     __slots__ = ("records",)
 
     def __init__(self) -> None:
@@ -346,5 +348,5 @@ async def connect(
         if not reconnect:
             yield client
             return
-        async with client._failing_over(search, timeout):  # noqa: SLF001 - same module
+        async with client._enable_failover(search, timeout):  # noqa: SLF001 - same module
             yield client

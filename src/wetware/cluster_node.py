@@ -84,7 +84,7 @@ if TYPE_CHECKING:
 
 __all__ = ["DEFAULT_NAMESPACE", "Cluster"]
 
-RESERVED: Final = "ww."
+RESERVED_META_PREFIX: Final = "ww."
 _REFRESH_INTERVAL_SECONDS: Final = 5.0
 """The interval at which the node refreshes its entry in the runtime directory, its keys and its addresses."""
 
@@ -157,15 +157,15 @@ class Cluster:
     ) -> None:
         if listen is None and ring is None:
             listen = "127.0.0.1:0"
-        wanted = None if listen is None else _own_address(listen)
+        wanted = None if listen is None else _parse_listen_address(listen)
         if ring is None and wanted is not None and not wanted.is_loopback:
             raise LocalError(
                 f"cannot listen on {wanted} without a cluster key: create one with `ww cluster key create`"
             )
         self.meta = tuple(meta)
         for entry in self.meta:
-            if entry.startswith(RESERVED):
-                raise LocalError(f"invalid metadata {entry!r}: the prefix {RESERVED} is reserved")
+            if entry.startswith(RESERVED_META_PREFIX):
+                raise LocalError(f"invalid metadata {entry!r}: the prefix {RESERVED_META_PREFIX} is reserved")
             if entry.find("=") < 1:
                 raise LocalError(f"invalid metadata {entry!r}: use key=value")
         ns = usual_namespace() if ns is None else ns
@@ -196,7 +196,7 @@ class Cluster:
             lambda: self.view,
             self.extras,
         )
-        self._endpoint = Endpoint(wanted, None if advertise is None else _own_address(advertise))
+        self._endpoint = Endpoint(wanted, None if advertise is None else _parse_listen_address(advertise))
         self.times_superseded = 0
         self._load: float | None = None
         self._keys = ClusterKeys(ring, runtime)
@@ -205,7 +205,7 @@ class Cluster:
         self._multicast = ring is not None if multicast is None else multicast and ring is not None
         self._settings = settings
         self._volumes = dict(volumes or {})
-        self._parts: _Parts | None = None
+        self._parts: _Components | None = None
         self._registration: Registration | None = None
 
     # --- start and shutdown ---
@@ -221,7 +221,7 @@ class Cluster:
             for name, path in self._volumes.items():
                 away = () if directory is None else (directory.path,)
                 volume = stack.enter_context(reserved(name, path, away))
-                self.extras[VOLUME + name] = _constant(volume)
+                self.extras[VOLUME + name] = _constant_factory(volume)
                 stack.callback(self.extras.pop, VOLUME + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
             extensions = self.node.guests.extensions
@@ -253,7 +253,7 @@ class Cluster:
             cluster_peers = ClusterPeers(self.me, peers, lambda: (r.beat.peer for r in membership.core.table))
             relays = Relays(self.pubsub, self.key, cluster_peers)
             stack.push_async_callback(relays.close)
-            self._parts = _Parts(membership, vat, peers, listener, relays)
+            self._parts = _Components(membership, vat, peers, listener, relays)
             stack.callback(self._clear)
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
@@ -271,8 +271,8 @@ class Cluster:
                 membership,
                 static=self._static,
                 local=None if directory is None else lambda: directory.entries(self.ns),
-                groups=self._groups(),
-                explain=self._why_silent,
+                groups=self._multicast_groups(),
+                explain=self._diagnose_peer,
             )
             if directory is not None:
                 entry = Entry(self.me, self._endpoint.told_to_clients(), os.getpid(), self.ns, time.time())
@@ -354,7 +354,7 @@ class Cluster:
     def _clear(self) -> None:
         self._parts = None
 
-    def _groups(self) -> list[Group]:
+    def _multicast_groups(self) -> list[Group]:
         found = []
         if self._multicast and ":" not in self.address.host:
             try:
@@ -367,7 +367,7 @@ class Cluster:
                 found.append(Group(MULTICAST_V6))
         return found
 
-    async def _why_silent(self, address: Address) -> str:
+    async def _diagnose_peer(self, address: Address) -> str:
         """Explain why a configured peer address does not respond, or return "" if it works."""
         parts = self._running
         found = await why_silent(address, parts.listener.tls, parts.peers.ring, self.ns)
@@ -404,7 +404,7 @@ class Cluster:
 
     # --- queries ---
     @property
-    def _running(self) -> _Parts:
+    def _running(self) -> _Components:
         if self._parts is None:
             raise ClosedError("this node is not in a cluster; use it inside `async with Cluster(node):`")
         return self._parts
@@ -498,7 +498,7 @@ class Cluster:
                 )
 
 
-class _Parts:
+class _Components:
     __slots__ = ("listener", "membership", "peers", "relays", "vat")
 
     def __init__(
@@ -511,11 +511,11 @@ class _Parts:
         self.relays = relays
 
 
-def _constant(server: Server) -> Callable[[PeerId], Server]:
+def _constant_factory(server: Server) -> Callable[[PeerId], Server]:
     return lambda _: server
 
 
-def _own_address(value: Address | str) -> Address:
+def _parse_listen_address(value: Address | str) -> Address:
     return value if isinstance(value, Address) else parse_address(value, default_port=0)
 
 

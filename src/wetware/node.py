@@ -188,7 +188,7 @@ class Node(WorkMethods):
         self._with_features = features
         self._features: Features | None = None
         self._extensions = tuple(extensions)
-        self._burst = 0
+        self._spawn_burst = 0
         self._standby = standby
         self.bytecode = BytecodeCache()
 
@@ -306,11 +306,11 @@ class Node(WorkMethods):
             program = await loader.load(program)
         plan = plan_of(program, spec, loader.compiler.cache, self._connect)
         if spec.get("isolation", "shared") != "shared":
-            plan["isolated"] = await self._isolated(program, spec["isolation"])
+            plan["isolated"] = await self._compile_for_isolation(program, spec["isolation"])
         # Yield before the spawn, not after it: a task that was cancelled there would leak its process.
-        self._burst += 1
-        if self._burst >= MAX_SPAWN_BURST:
-            self._burst = 0
+        self._spawn_burst += 1
+        if self._spawn_burst >= MAX_SPAWN_BURST:
+            self._spawn_burst = 0
             await asyncio.sleep(0)
         if (serve := spec.get("serve")) is not None:
             from wetware.serving.settings import Serve
@@ -321,7 +321,7 @@ class Node(WorkMethods):
             return sites.open(address, plan)
         return await runs.start_soon(plan)
 
-    async def _isolated(self, program: Program, isolation: str) -> WorkerCode | None:
+    async def _compile_for_isolation(self, program: Program, isolation: str) -> WorkerCode | None:
         """Return the program compiled for isolated processes, or None if `isolation` does not need that."""
         if not is_isolated(isolation):
             return None
@@ -442,7 +442,7 @@ class Node(WorkMethods):
         """The built-in extensions. Raises `LocalError` if the node runs without them."""
         _ = self.guests  # attaches them
         if self._features is None:
-            raise LocalError("this node was created with features=False: remove that argument to use this")
+            raise LocalError("this node was created with features=False: remove it to use built-in features")
         return self._features
 
     @property

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from started_nodes import CAP, START, started
 
-from wetware.cli.cap import Deleted, Entries, Found
+from wetware.cli.cap import CapabilityList, CapabilityStatus, DeletedCapabilities
 from wetware.cli.render import show
 from wetware.client.remote import RemoteNode
 from wetware.errors import WetwareError
@@ -27,12 +27,17 @@ Thing.__abstractmethods__ = frozenset()
 
 
 def test_results_render_as_tables_json_and_exit_codes(capsys):
-    show(Entries([Entry("a", 3, "live"), Entry("b\x1b[31m", 4, "lost")]), as_json=False)
+    show(CapabilityList([Entry("a", 3, "live"), Entry("b\x1b[31m", 4, "lost")]), as_json=False)
     rows = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert rows[-2:] == [["a", "3", "live"], [r"b\x1b[31m", "4", "lost"]]
-    show(Deleted(["a"], ["b"]), as_json=True)
+    show(DeletedCapabilities(["a"], ["b"]), as_json=True)
     assert json.loads(capsys.readouterr().err) == {"deleted": ["a"], "missing": ["b"]}
-    assert [Found("a", state).exit_code for state in ("live", "lost", "silent", "missing")] == [0, 1, 1, 127]
+    assert [CapabilityStatus("a", state).exit_code for state in ("live", "lost", "silent", "missing")] == [
+        0,
+        1,
+        1,
+        127,
+    ]
 
 
 @pytest.fixture

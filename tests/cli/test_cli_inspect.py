@@ -6,7 +6,7 @@ import pytest
 import wasmtime
 
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.inspect import inspect_bytes, requests_of
+from wetware.cli.inspect import group_wasi_imports, inspect_bytes
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.runnable import GIVEN
 
@@ -67,12 +67,12 @@ def test_non_program_file_is_identified_as_not_runnable(content, kind, says):
 
 
 def test_every_wasi_function_has_a_group():
-    groups = requests_of([name for _, name in GIVEN])
+    groups = group_wasi_imports([name for _, name in GIVEN])
     assert "unknown" not in groups
     assert {"fd_read", "fd_write", "fd_close", "fd_fdstat_get"} <= set(groups["stdio"])
     assert {"path_open", "fd_readdir", "fd_seek", "fd_prestat_get"} <= set(groups["files"])
     assert groups["sockets"] == ["sock_accept", "sock_recv", "sock_send", "sock_shutdown"]
-    assert requests_of(["thread-spawn"]) == {"unknown": ["thread-spawn"]}
+    assert group_wasi_imports(["thread-spawn"]) == {"unknown": ["thread-spawn"]}
 
 
 def test_json_output_contains_the_full_report(ww, tmp_path):

@@ -6,7 +6,7 @@ from web_server import WebServer
 
 from wetware import Http
 from wetware.cli.command_error import CommandError
-from wetware.cli.leashing import on_leash
+from wetware.cli.leashing import apply_leash_file
 from wetware.errors import LocalError, WetwareError
 
 
@@ -23,7 +23,7 @@ def rules(tmp_path):
 async def test_rules_are_enforced_and_calls_are_logged(rules, tmp_path):
     async with WebServer({"/": "hello"}) as web:
         made = Http(f"site.test={web.at}")
-        held, tcp, _ = on_leash(
+        held, tcp, _ = apply_leash_file(
             made, None, rules('[http]\nmost = { get = 1 }\nuntil = "1h"\nrecord = "calls.log"')
         )
         assert tcp is None
@@ -38,7 +38,7 @@ async def test_rules_are_enforced_and_calls_are_logged(rules, tmp_path):
 
 def test_capabilities_are_unchanged_without_a_leash_file():
     made = Http("example.org")
-    assert on_leash(made, None, None) == (made, None, {})
+    assert apply_leash_file(made, None, None) == (made, None, {})
 
 
 @pytest.mark.parametrize(
@@ -58,11 +58,11 @@ def test_capabilities_are_unchanged_without_a_leash_file():
 )
 def test_invalid_rules_are_rejected(rules, text, problem):
     with pytest.raises((click.UsageError, LocalError), match=problem):
-        on_leash(Http("example.org"), None, rules(text))
+        apply_leash_file(Http("example.org"), None, rules(text))
 
 
 def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
     with pytest.raises(CommandError, match="cannot read the rules"):
-        on_leash(None, None, tmp_path / "nothing.toml")
+        apply_leash_file(None, None, tmp_path / "nothing.toml")
     with pytest.raises(CommandError, match="cannot write the record"):
-        on_leash(Http("example.org"), None, rules('[http]\nrecord = "no/such/folder.log"'))
+        apply_leash_file(Http("example.org"), None, rules('[http]\nrecord = "no/such/folder.log"'))

@@ -1,6 +1,6 @@
 """Membership events in the log of `ww start`."""
 
-from wetware.cli.membership_log import tell
+from wetware.cli.membership_log import log_membership_events
 from wetware.cluster.core.heartbeat import Heartbeat
 from wetware.cluster.core.messages import Joined, Left, Recovered, Suspected, Updated
 from wetware.cluster.core.routing_table import Record
@@ -36,7 +36,9 @@ class Acted:
 
 async def story(*acts, present=()):
     lines = []
-    await tell(lambda _event, words, **_facts: lines.append(words), Acted(*acts, present=present))
+    await log_membership_events(
+        lambda _event, words, **_facts: lines.append(words), Acted(*acts, present=present)
+    )
     return [line.removeprefix(f"{PEER} ") for line in lines]
 
 
@@ -76,7 +78,7 @@ async def test_duplicate_node_key_is_reported_once():
 async def test_widely_spaced_restarts_are_each_logged():
     times = iter(range(0, 10_000, 100))
     lines = []
-    await tell(
+    await log_membership_events(
         lambda _event, words, **_facts: lines.append(words),
         Acted(*[Updated(PEER, restarted=True)] * 5),
         lambda: next(times),

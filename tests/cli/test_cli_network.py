@@ -3,7 +3,7 @@
 import click
 import pytest
 
-from wetware.cli.network import network_given
+from wetware.cli.network import pop_network_options
 from wetware.services.http.capability import Http
 from wetware.services.tcp.capability import Tcp
 
@@ -19,7 +19,7 @@ NOTHING = {
 
 def given(**options):
     options = {**NOTHING, **options, "memory": 1}
-    return *network_given(options), options
+    return *pop_network_options(options), options
 
 
 def test_no_network_access_by_default():

@@ -10,7 +10,7 @@ import pytest
 
 from wetware.cli import new as new_module
 from wetware.cli.command_error import CommandError
-from wetware.cli.new import files_of, go_sdk, project_name
+from wetware.cli.new import go_sdk, project_files, project_name
 
 LANGUAGES = ["python", "go", "c"]
 
@@ -86,7 +86,9 @@ def test_project_name_is_derived_from_the_folder(tmp_path, folder, name):
 
 
 def test_python_templates_pass_lint(tmp_path):
-    files = files_of("python", "x") | {f"c/{name}": text for name, text in files_of("c", "x").items()}
+    files = project_files("python", "x") | {
+        f"c/{name}": text for name, text in project_files("c", "x").items()
+    }
     sources = {name: text for name, text in files.items() if name.endswith(".py")}
     assert len(sources) == 3
     for name, text in sources.items():
@@ -104,7 +106,7 @@ def test_python_templates_pass_lint(tmp_path):
 
 
 def test_go_project_includes_the_sdk_and_its_requirements():
-    files = files_of("go", "x")
+    files = project_files("go", "x")
     own = files["go.mod"].decode()
     assert own.startswith("module x\n")
     assert "replace ww => ./ww" in own

@@ -8,18 +8,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.cli.cluster_run_results import Ran, Started
+from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import node_items
-from wetware.cli.control import Done, Ended
+from wetware.cli.control import ControlResult, WaitResult
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.fleet import Unreachable
+from wetware.cli.fleet import UnreachableNode
 from wetware.cli.ls import Nodes
 from wetware.cli.nodes import (
     NodeRow,
     Target,
     find_node,
-    fits,
+    matches_conditions,
     parse_condition,
     parse_target,
     short_names,
@@ -27,7 +27,7 @@ from wetware.cli.nodes import (
 from wetware.cli.ps import Listing, in_tree_order
 from wetware.cli.render import show
 from wetware.cli.streams import MAX_LINE_BYTES, Destination
-from wetware.cli.top import Shares, below, shares
+from wetware.cli.top import CpuSample, process_subtree, shares
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, NodeLost
 from wetware.spawn.process_info import ProcessInfo
@@ -115,8 +115,8 @@ def test_short_names_resolve_to_their_own_node(tails):
 
 
 def test_meta_conditions_work_with_and_without_the_meta_prefix():
-    assert [r.tail for r in ROWS if fits(r, [parse_condition("gpu=yes")])] == ["AAAxyz"]
-    assert [r.tail for r in ROWS if fits(r, [parse_condition("meta=gpu=y*")])] == ["AAAxyz"]
+    assert [r.tail for r in ROWS if matches_conditions(r, [parse_condition("gpu=yes")])] == ["AAAxyz"]
+    assert [r.tail for r in ROWS if matches_conditions(r, [parse_condition("meta=gpu=y*")])] == ["AAAxyz"]
     with pytest.raises(click.UsageError):
         parse_condition("gpu")
 
@@ -174,7 +174,7 @@ def test_ps_text_has_columns_and_escapes_arguments(capsys, monkeypatch):
 
 
 def test_ps_json_lists_processes_and_unreachable_nodes(capsys):
-    silent = [Unreachable(ROWS[1], "it hangs")]
+    silent = [UnreachableNode(ROWS[1], "it hangs")]
     found = listing(silent=silent)
     assert (listing().exit_code, found.exit_code) == (0, 1)
     show(found, as_json=True)
@@ -210,7 +210,7 @@ def test_cpu_share_is_computed_between_samples():
 
 def test_top_text_has_a_summary_with_unreachable_nodes(capsys):
     usages = shares(ROWS, {}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0)
-    look = Shares(usages, short_names(ROWS), 3, [Unreachable(ROWS[2], "it hangs")])
+    look = CpuSample(usages, short_names(ROWS), 3, [UnreachableNode(ROWS[2], "it hangs")])
     show(look, as_json=False)
     text = capsys.readouterr().out
     assert "1 process on 2 nodes, 50 % of a processor, 1 MiB; no answer from BBBxyz" in text
@@ -220,14 +220,14 @@ def test_top_text_has_a_summary_with_unreachable_nodes(capsys):
 
 def test_subtree_selection_returns_a_process_and_its_descendants():
     infos = [info(2), info(3, 2), info(4, 3), info(5)]
-    assert [i.pid for i in below(infos, 2)] == [2, 3, 4]
-    assert below(infos, 77) == []
+    assert [i.pid for i in process_subtree(infos, 2)] == [2, 3, 4]
+    assert process_subtree(infos, 77) == []
 
 
 # --- exit codes ---
 def test_run_of_several_processes_exits_with_the_first_failure():
     def ran(*reasons, interrupted=0):
-        return Ran("p", "z", [("2@x", ROWS[0], 0.1, reason) for reason in reasons], interrupted)
+        return ExitedProcesses("p", "z", [("2@x", ROWS[0], 0.1, reason) for reason in reasons], interrupted)
 
     assert ran(Exited(0), Exited(0)).exit_code == 0
     assert ran(Exited(0), Exited(3), Killed()).exit_code == 3
@@ -237,14 +237,14 @@ def test_run_of_several_processes_exits_with_the_first_failure():
     assert "killed" in ran(Killed()).blocks()[0].text
     assert "2@x" in ran(Exited(0), Exited(3)).blocks()[0].text
     assert ran(Killed()).to_json()["processes"][0]["reason"]["kind"] == "killed"
-    assert Started("z", ["2@peer"], ["2@x"]).blocks()[0].text == "2@x"
+    assert DetachedProcesses("z", ["2@peer"], ["2@x"]).blocks()[0].text == "2@x"
 
 
 def test_wait_exits_with_the_code_of_the_failed_process():
-    one = Ended([("2@x", Exited(4))])
+    one = WaitResult([("2@x", Exited(4))])
     assert (one.exit_code, one.blocks()[0].text) == (4, "exited with code 4")
-    assert Ended([("2@x", Exited(0)), ("3@x", Killed())]).exit_code == 137
-    assert Done("killed", ["2@x"]).to_json() == {"killed": ["2@x"], "failed": []}
+    assert WaitResult([("2@x", Exited(0)), ("3@x", Killed())]).exit_code == 137
+    assert ControlResult("killed", ["2@x"]).to_json() == {"killed": ["2@x"], "failed": []}
 
 
 # --- output of several processes ---

@@ -13,7 +13,7 @@ from wetware.cli.app import run_command_line
 from wetware.cli.embedded import RunRequest, RunResult
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.options import Grant
-from wetware.cli.plain_run import run_plainly
+from wetware.cli.plain_run import run_fast_path
 from wetware.cli.run import read_program
 from wetware.wasm.python.bundle import unbundle
 
@@ -71,7 +71,7 @@ def test_arguments_after_the_file_go_to_the_program(requests, words):
 )
 def test_fast_path_and_parser_build_the_same_request(requests, words):
     requests.result = result(7)
-    assert run_plainly(["run", *words]) == run_command_line(["run", *words]) == 7
+    assert run_fast_path(["run", *words]) == run_command_line(["run", *words]) == 7
     plain, parsed = requests
     assert plain == parsed
 
@@ -80,19 +80,19 @@ def test_fast_path_and_parser_build_the_same_request(requests, words):
     "words", [[], ["run"], ["run", ""], ["run", "-"], ["run", "--json", "x"], ["ps", "x"], ["run", "z" * 60]]
 )
 def test_fast_path_declines_other_command_lines(requests, words):
-    assert run_plainly(words) is None
+    assert run_fast_path(words) is None
     assert not requests
 
 
 def test_fast_path_declines_when_options_are_set_in_the_environment(requests, monkeypatch):
     monkeypatch.setenv("WW_RUN_DEADLINE", "10s")
-    assert run_plainly(["run", "prog.wasm"]) is None
+    assert run_fast_path(["run", "prog.wasm"]) is None
     assert not requests
 
 
 def test_fast_path_and_parser_report_failures_identically(capsys, tmp_path):
     codes, said = [], []
-    for run in run_plainly, run_command_line:
+    for run in run_fast_path, run_command_line:
         codes.append(run(["run", str(tmp_path / "absent.wasm")]))
         said.append(capsys.readouterr())
     assert codes == [127, 127]

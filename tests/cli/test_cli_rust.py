@@ -11,7 +11,7 @@ from ww_process import SRC
 from wetware.cli import rust_toolchain
 from wetware.cli.build import find_source
 from wetware.cli.command_error import CommandError
-from wetware.cli.rust_toolchain import compile_rust, find_rust, rust_missing
+from wetware.cli.rust_toolchain import compile_rust, find_rust, rust_install_hint
 
 
 @pytest.fixture
@@ -66,17 +66,17 @@ def test_toolchain_with_a_wasi_target_is_selected(compilers, targets, taken):
 
 def test_missing_toolchain_or_target_has_an_install_hint(compilers, tmp_path):
     compilers()
-    assert "rustup target add wasm32-wasip1" in rust_missing()
+    assert "rustup target add wasm32-wasip1" in rust_install_hint()
     with pytest.raises(CommandError, match="no Rust compiler here") as told:
         compile_rust(None, tmp_path, tmp_path / "x.wasm")
-    assert told.value.hint == rust_missing()
+    assert told.value.hint == rust_install_hint()
     compilers([])
     with pytest.raises(CommandError, match="has no target for WASI"):
         compile_rust(None, tmp_path, tmp_path / "x.wasm")
     rustup = tmp_path / "bin0" / "rustup"
     rustup.write_text("")
     rustup.chmod(0o755)
-    assert rust_missing() == "rustup target add wasm32-wasip1"
+    assert rust_install_hint() == "rustup target add wasm32-wasip1"
 
 
 CARGO = """
@@ -154,7 +154,7 @@ def test_new_creates_a_rust_project(ww, tmp_path):
 def test_rust_project_builds_reproducibly_and_runs(ww, tmp_path):
     rust = find_rust()
     if rust is None:
-        pytest.skip(f"no Rust compiler with a target for WASI: {rust_missing()}")
+        pytest.skip(f"no Rust compiler with a target for WASI: {rust_install_hint()}")
     cids = set()
     for place in ("a", "b"):
         (tmp_path / place).mkdir()

@@ -12,7 +12,7 @@ import pytest
 from guests_fixtures import PYTHON_GUESTS
 from ww_process import START, environment
 
-from wetware.cli.serving import serving_given
+from wetware.cli.serving import pop_serving_options
 
 NOTHING = {
     "serve": None,
@@ -28,7 +28,7 @@ NOTHING = {
 
 def given(**options):
     options = {**NOTHING, **options, "memory": 1}
-    found = serving_given(options)
+    found = pop_serving_options(options)
     assert options == {"memory": 1}
     return found
 

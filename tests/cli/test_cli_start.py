@@ -13,7 +13,7 @@ import pytest
 from node_fleet import HELLO
 from ww_process import START, environment
 
-from wetware.cli.nodes import NodeRow, fits, parse_condition
+from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition
 
 CAP = 60
 
@@ -253,7 +253,7 @@ def row(**changes):
     ],
 )
 def test_where_conditions_match_nodes(text, matches):
-    assert fits(row(), [parse_condition(text)]) is matches
+    assert matches_conditions(row(), [parse_condition(text)]) is matches
 
 
 def test_invalid_condition_is_a_usage_error(ww, env):

@@ -3,12 +3,12 @@
 import errno
 import resource
 
-from wetware.cli.loop_errors import REPEAT_INTERVAL_SECONDS, LoopErrors, raise_open_files
+from wetware.cli.loop_errors import REPEAT_INTERVAL_SECONDS, LoopErrorHandler, raise_open_files
 
 
 def test_repeated_errors_are_rate_limited_per_cause():
     said, now = [], [0.0]
-    errors = LoopErrors(said.append, 15, lambda: now[0])
+    errors = LoopErrorHandler(said.append, 15, lambda: now[0])
     full = {"message": "socket.accept() out of system resource", "exception": OSError(errno.EMFILE, "many")}
     for _ in range(1000):
         errors(None, full)

@@ -3,7 +3,7 @@
 import pytest
 from node_fleet import HELLO, SPIN, finish, until
 
-from wetware.cli.cluster_run_results import Ran
+from wetware.cli.cluster_run_results import ExitedProcesses
 from wetware.cli.nodes import NodeRow
 from wetware.process.reasons import NodeLost
 
@@ -57,7 +57,9 @@ def test_loss_of_a_relaying_node_is_reported_with_a_hint():
     """The message names the relay and a remedy. It has no hint if the process's own node was lost."""
     home = NodeRow("home", 7, "anna")
     said = [
-        Ran("spin.wat", "z", [("2@home", home, 1.0, NodeLost(lost))]).blocks()[0].text.splitlines()
+        ExitedProcesses("spin.wat", "z", [("2@home", home, 1.0, NodeLost(lost))])
+        .blocks()[0]
+        .text.splitlines()
         for lost in ("entry", "home")
     ]
     assert said[0][0] == "ww: spin.wat: lost with node entry"

@@ -7,13 +7,13 @@ import pytest
 from wetware.errors import BrokenError
 from wetware.kv.core.group import (
     LARGE_CLUSTER_NODES,
+    LARGE_CLUSTER_VOTERS,
     LOST_AFTER_SECONDS,
-    MORE_VOTERS,
     VOTERS,
     Change,
     Copy,
+    Route,
     TwoStoresError,
-    Where,
     must_yield,
     next_change,
     where,
@@ -35,15 +35,15 @@ def test_replica_state_round_trips_through_metadata():
 
 def test_smallest_peer_id_creates_the_store():
     copies = {"bert": FREE, "cleo": FREE, "dora": FREE}
-    assert where("bert", copies) == Where("found")
-    assert where("cleo", copies) == Where("ask", ("bert",))
-    assert where("a node without a directory", copies) == Where("ask", ("bert",))
+    assert where("bert", copies) == Route("found")
+    assert where("cleo", copies) == Route("ask", ("bert",))
+    assert where("a node without a directory", copies) == Route("ask", ("bert",))
 
 
 def test_requests_are_routed_to_replicas():
     copies = {"anna": FREE, "bert": full("s1"), "cleo": full("s1", 2)}
-    assert where("bert", copies) == Where("here")
-    assert where("anna", copies) == Where("at", ("bert", "cleo"))
+    assert where("bert", copies) == Route("here")
+    assert where("anna", copies) == Route("at", ("bert", "cleo"))
 
 
 def test_cluster_without_data_directories_raises():
@@ -67,7 +67,7 @@ def test_two_stores_with_data_raise_an_error():
     for peer in copies:
         with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):
             where(peer, copies)
-    assert where("bert", {"anna": Copy("s1", 1), "bert": full("s2")}) == Where("here")
+    assert where("bert", {"anna": Copy("s1", 1), "bert": full("s2")}) == Route("here")
 
 
 class Group:
@@ -211,9 +211,9 @@ def test_group_settles_after_random_joins_and_departures(seed):
     group.settle()
     nodes, voters = len(group.copies), len(group.voters)
     if nodes >= LARGE_CLUSTER_NODES:
-        assert voters == MORE_VOTERS
+        assert voters == LARGE_CLUSTER_VOTERS
     elif nodes >= VOTERS:
-        assert VOTERS <= voters <= MORE_VOTERS
+        assert VOTERS <= voters <= LARGE_CLUSTER_VOTERS
     else:
         assert voters in (1, VOTERS)
     assert next_change("s", group.voters, group.learners, group.copies, group.silent) is None

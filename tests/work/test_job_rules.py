@@ -24,7 +24,7 @@ from wetware.work.core.timetable import Times
 from wetware.work.core.waiting import RefusedError
 from wetware.work.jobs import Jobs
 from wetware.work.node import job_runner, task_runner, timer_runners, worker
-from wetware.work.node.admission import fitted_limits
+from wetware.work.node.admission import clamp_limits
 from wetware.work.node.job_runner import JobRunner
 from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
@@ -42,7 +42,7 @@ class Policy:
 
     def check(self, account, spec):
         self.recent_session(account)
-        return fitted_limits(Limits.of(spec.get("limits")), Limits())
+        return clamp_limits(Limits.of(spec.get("limits")), Limits())
 
 
 class World:
@@ -111,9 +111,9 @@ async def states(jobs):
 
 def test_default_limits_are_lowered_to_the_policy_and_higher_explicit_limits_are_refused():
     allowed = Limits(memory="128MiB", deadline=20, output=1000)
-    assert fitted_limits(Limits(), allowed) == allowed
+    assert clamp_limits(Limits(), allowed) == allowed
     with pytest.raises(RefusedError, match="deadline"):
-        fitted_limits(Limits(deadline=30), allowed)
+        clamp_limits(Limits(deadline=30), allowed)
 
 
 @simulated

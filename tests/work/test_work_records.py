@@ -7,7 +7,7 @@ import pytest
 from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.work.core.functions import RUNTIME, Function, Report
-from wetware.work.core.records import JOB, PROGRAM, USE, Job, Place, Use, has_later_names
+from wetware.work.core.records import JOB, PROGRAM, USE, Job, Place, Use, needs_newer_node
 
 STORED_USE = {"form": 1, "source": "item", "suffix": "", "spec": {"limits": {"memory": 9}}, "tries": 2}
 STORED_JOB = {"form": 1, "item": ["a", 1], "begun": 1, "holder": 7, "due": 0.0}
@@ -30,9 +30,9 @@ def test_plain_records_use_only_fields_of_the_first_version():
 
 
 def test_arguments_unknown_to_older_nodes_mark_the_record():
-    assert not has_later_names({"network": True, "dirs": {}, "capabilities": {}})
-    assert has_later_names({"secrets": {}})
-    assert has_later_names({"capabilities": {}}, "capabilities")
+    assert not needs_newer_node({"network": True, "dirs": {}, "capabilities": {}})
+    assert needs_newer_node({"secrets": {}})
+    assert needs_newer_node({"capabilities": {}}, "capabilities")
     assert Use("item", named=True).kind == PROGRAM
 
 

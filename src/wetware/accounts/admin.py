@@ -36,7 +36,7 @@ __all__ = ["ACCOUNTS", "AccountsServer"]
 
 ACCOUNTS: Final = "accounts"
 """The operator grant to list and purge accounts."""
-_COUNTED_KEYS: Final = "held/"
+_USAGE_RECORD_PREFIX: Final = "held/"
 """The prefix of the records in `kv/usage.py`."""
 
 
@@ -132,7 +132,7 @@ class AccountsServer(Accounts_Server):
             usage[item.key.partition("/")[0]]["secrets"] += 1
         async for item in Store(service.handle()).items(TENANTS + prefix):
             usage[item.key.split("/")[1]]["store"] += len(item.key.encode()) + len(item.value)
-        async for item in Store(service.own(_COUNTED_KEYS)).items(prefix):
+        async for item in Store(service.own(_USAGE_RECORD_PREFIX)).items(prefix):
             name, (digits, _, key) = item.key.partition("/")[0], item.value.partition(b" ")
             if digits.isdigit() and not key.startswith(tenant_prefix(name).encode()):
                 usage[name]["store"] += int(digits)
@@ -143,7 +143,7 @@ class AccountsServer(Accounts_Server):
         account, guests = PeerId.parse(id), self._guests
         if self._store.exists:  # first, or nodes would restart the services that are ended below
             service = self._store.service
-            for records in (WORK, secret_store.RECORDS, _COUNTED_KEYS):
+            for records in (WORK, secret_store.RECORDS, _USAGE_RECORD_PREFIX):
                 await _delete_all(Store(service.own(f"{records}{account}/")))
             await _delete_all(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")

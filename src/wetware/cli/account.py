@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 __all__ = ["account", "accounts_of", "ls", "purge", "whoami"]
 
 _RESOURCES = ("processes", "blobs", "store", "jobs", "secrets")
-_IN_BYTES = {"blobs", "store", "jobs"}
+_BYTE_RESOURCES = {"blobs", "store", "jobs"}
 
 
 def accounts_of(session: Session) -> Accounts:
@@ -38,7 +38,7 @@ def accounts_of(session: Session) -> Accounts:
     return session.accounts._as(Accounts)  # noqa: SLF001 - the way to cast a capability
 
 
-def _fields(entry: Account) -> dict[str, Any]:
+def _account_fields(entry: Account) -> dict[str, Any]:
     usage = {u.resource: {"used": u.used, "limit": None if u.limit < 0 else u.limit} for u in entry.usage}
     return {
         "id": entry.id,
@@ -50,7 +50,7 @@ def _fields(entry: Account) -> dict[str, Any]:
 
 
 def _usage_text(entry: Mapping[str, Any], resource: str) -> str:
-    usage, show = entry["usage"][resource], format_size if resource in _IN_BYTES else str
+    usage, show = entry["usage"][resource], format_size if resource in _BYTE_RESOURCES else str
     return show(usage["used"]) + ("" if usage["limit"] is None else f" of {show(usage['limit'])}")
 
 
@@ -93,7 +93,10 @@ def whoami(*, id_only: bool, **options: Any) -> Report:
 
     async def ask() -> Report:
         async with connected(**options) as client:
-            entry, node = _fields((await accounts_of(client.session).whoami()).account), str(client.node)
+            entry, node = (
+                _account_fields((await accounts_of(client.session).whoami()).account),
+                str(client.node),
+            )
         rows = [
             ("account", entry["id"]),
             ("name", entry["name"]),
@@ -135,10 +138,10 @@ def ls(*, on: str | None, **options: Any) -> Report:
     async def ask() -> list[dict[str, Any]]:
         if on is None:  # which works without the grants `view` and `exec`
             async with connected(**options) as client:
-                return [*map(_fields, (await accounts_of(client.session).list()).accounts)]
+                return [*map(_account_fields, (await accounts_of(client.session).list()).accounts)]
         async with fleet(**options) as cluster:
             node = await cluster.node(cluster.chosen([on], [])[0])
-            return [*map(_fields, (await accounts_of(node.session).list()).accounts)]
+            return [*map(_account_fields, (await accounts_of(node.session).list()).accounts)]
 
     entries = asyncio.run(ask())
     rows = [

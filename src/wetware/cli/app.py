@@ -148,7 +148,7 @@ def _without_envvar(option: click.Option | None) -> click.Option | None:
     return option
 
 
-def _version(ctx: click.Context, _option: click.Parameter, wanted: bool) -> None:
+def _print_version(ctx: click.Context, _option: click.Parameter, wanted: bool) -> None:
     """Print the version, and whether the modules are compiled."""
     if not wanted or ctx.resilient_parsing:
         return
@@ -168,7 +168,7 @@ def _version(ctx: click.Context, _option: click.Parameter, wanted: bool) -> None
     is_flag=True,
     expose_value=False,
     is_eager=True,
-    callback=_version,
+    callback=_print_version,
     help="Show the version and exit.",
     allow_from_autoenv=False,
 )
@@ -189,7 +189,7 @@ def show_result(ctx: click.Context, result: Result) -> int:
     return result.exit_code
 
 
-def _want_json(ctx: click.Context, _parameter: click.Parameter, value: bool) -> None:
+def _set_json_output(ctx: click.Context, _parameter: click.Parameter, value: bool) -> None:
     ctx.meta[JSON] = value
 
 
@@ -197,7 +197,7 @@ json_option = click.option(
     "--json",
     is_flag=True,
     expose_value=False,
-    callback=_want_json,
+    callback=_set_json_output,
     help="Print the result as JSON.",
 )
 

@@ -25,13 +25,13 @@ if TYPE_CHECKING:
     from wetware.cluster_client import ClusterClient
     from wetware.leashes.approvals.question import Question, Source
 
-__all__ = ["Answered", "OpenQuestions", "approve", "asked_here", "of_cluster"]
+__all__ = ["AnswerResult", "OpenQuestions", "approve", "of_cluster", "open_approval_sources"]
 
 _YES_OR_NO = {"yes": True, "y": True, "no": False, "n": False}
 
 
 @contextlib.asynccontextmanager
-async def asked_here(**options: Any) -> AsyncIterator[Source]:
+async def open_approval_sources(**options: Any) -> AsyncIterator[Source]:
     """Yield this user's approval requests, from local programs and from the cluster if there is one.
 
     An unreachable cluster is an error only if its nodes were named, by `--peer` or the environment.
@@ -103,7 +103,7 @@ class OpenQuestions:
 
 
 @dataclass(frozen=True, slots=True)
-class Answered:
+class AnswerResult:
     """An approval request and the answer that was sent."""
 
     question: Question
@@ -139,7 +139,7 @@ class Answered:
 @json_option
 def approve(
     *, question: str | None, answer: str | None, reason: str | None, **options: Any
-) -> OpenQuestions | Answered:
+) -> OpenQuestions | AnswerResult:
     """List pending approval requests from programs, or answer the request with the id QUESTION.
 
     ANSWER is yes, no, a JSON value, or any other text. A call that a leash is holding proceeds only on yes;
@@ -153,24 +153,24 @@ def approve(
 
 async def _approve(
     name: str | None, answer: str | None, reason: str | None, options: dict[str, Any]
-) -> OpenQuestions | Answered:
-    async with asked_here(**options) as source:
+) -> OpenQuestions | AnswerResult:
+    async with open_approval_sources(**options) as source:
         questions = await source.list()
         for text in source.silent:
             note(f"could not list approval requests: {text}")
         if name is None or answer is None:
             return OpenQuestions(questions, time.time())
         found = [each for each in questions if each.id.startswith(name)]
-        value = _answer_to(found[0], answer, reason) if len(found) == 1 else None
+        value = _build_answer(found[0], answer, reason) if len(found) == 1 else None
         if len(found) != 1 or not await source.answer(found[0].id, value):
             several = "several requests match the id" if len(found) > 1 else "no pending request has the id"
             raise CommandError(
                 f"{several} {name!r}", exit_code=ExitCode.NOT_FOUND, hint="`ww approve` lists them"
             )
-        return Answered(found[0], value)
+        return AnswerResult(found[0], value)
 
 
-def _answer_to(question: Question, answer: str, reason: str | None) -> object:
+def _build_answer(question: Question, answer: str, reason: str | None) -> object:
     """Convert the ANSWER and REASON arguments to the value that is sent to the program."""
     value = _parse_answer(answer)
     if reason is None and (isinstance(value, bool) or not question.approval):

@@ -27,11 +27,11 @@ from wetware.cli.results import Block, Text
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["Background", "Detached", "detach"]
+__all__ = ["BackgroundNode", "DetachedNode", "detach"]
 
 
 @dataclass(frozen=True, slots=True)
-class Detached:
+class DetachedNode:
     """A node that has started in the background.
 
     Attributes:
@@ -51,7 +51,7 @@ class Detached:
         return self.facts
 
 
-class Background:
+class BackgroundNode:
     """The node's side of the fork, which notifies the parent command once the node has started."""
 
     def __init__(self, ready_fd: int) -> None:
@@ -71,8 +71,8 @@ class Background:
             self._log.rotate()
 
 
-def detach() -> Background | Detached:
-    """Fork the node. Return a `Background` in the child, and a `Detached` in the parent once the node is up.
+def detach() -> BackgroundNode | DetachedNode:
+    """Fork the node. Return a `BackgroundNode` in the child, or a `DetachedNode` in the parent.
 
     Raises:
         click.exceptions.Exit: the node could not start, and has printed the reason.
@@ -91,24 +91,24 @@ def detach() -> Background | Detached:
             os.dup2(descriptor, standard)
         for descriptor in (nothing, output_fd, output_write, ready_fd):
             os.close(descriptor)
-        return Background(ready_write)
+        return BackgroundNode(ready_write)
     os.close(output_write)
     os.close(ready_write)
     try:
-        _relay(output_fd)
+        _relay_output(output_fd)
         with os.fdopen(ready_fd, "rb") as file:
             facts = file.read()
     except KeyboardInterrupt:
         os.kill(node, signal.SIGKILL)
         raise
     if facts:
-        return Detached(json.loads(facts))
+        return DetachedNode(json.loads(facts))
     _, status = os.waitpid(node, 0)
     code = os.waitstatus_to_exitcode(status)
     raise click.exceptions.Exit(code if code > 0 else 128 - code)
 
 
-def _relay(descriptor: int) -> None:
+def _relay_output(descriptor: int) -> None:
     """Copy the node's output to stderr until the node has started."""
     with os.fdopen(descriptor, "rb") as file:
         for line in file:

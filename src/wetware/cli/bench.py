@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 
     from wetware.bench.results import Section
 
-__all__ = ["Measured", "bench"]
+__all__ = ["BenchResult", "bench"]
 
 _PARTS = ("busy", "native", "contention", "guard")
 
 
 @dataclass(frozen=True, slots=True)
-class Measured:
+class BenchResult:
     """The measurements, and the path of the HTML report."""
 
     study: dict[str, object]
@@ -85,7 +85,7 @@ class Measured:
     help="The HTML report to write; the raw data is saved next to it as JSON.",
 )
 @json_option
-def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> Measured:
+def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> BenchResult:
     """Benchmark nodes and programs on this machine, and write a report with tables and charts.
 
     \b
@@ -109,4 +109,4 @@ def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> Measured:
 
     study = asyncio.run(measure(parts or _PARTS, quick=quick, say=note))
     page, _ = write(study, out)
-    return Measured(study, page)
+    return BenchResult(study, page)

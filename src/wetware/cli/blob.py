@@ -34,7 +34,18 @@ if TYPE_CHECKING:
     from wetware.services.blobs.client import Blobs
     from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["Kept", "Listed", "Removed", "Saved", "blob", "get", "ls", "pin", "put", "rm"]
+__all__ = [
+    "BlobList",
+    "DownloadedBlob",
+    "RemovedBlobs",
+    "StoredBlob",
+    "blob",
+    "get",
+    "ls",
+    "pin",
+    "put",
+    "rm",
+]
 
 
 class _Commands(LazyGroup):
@@ -61,7 +72,7 @@ on_option = click.option(
     shell_complete=complete_node,
     help="Use this node: a host, a meta name, or a node id prefix; by default the first node reached.",
 )
-several_option = click.option(
+nodes_option = click.option(
     "--on",
     "nodes",
     multiple=True,
@@ -83,10 +94,10 @@ async def _blob_stores(
     async with fleet(**options) as cluster:
         rows = cluster.chosen(nodes, []) if nodes or everywhere else [cluster.here]
         rows.sort(key=lambda row: row != cluster.here)
-        yield [await _blobs(cluster, row) for row in rows]
+        yield [await _open_blob_store(cluster, row) for row in rows]
 
 
-async def _blobs(cluster: Fleet, row: NodeRow) -> tuple[str, Blobs]:
+async def _open_blob_store(cluster: Fleet, row: NodeRow) -> tuple[str, Blobs]:
     from wetware.services.blobs.client import blobs_of
 
     return cluster.short[row.peer], blobs_of((await cluster.node(row)).session)
@@ -118,7 +129,7 @@ async def _resolve_blob(text: str, blobs: Blobs) -> BlobCid:
 
 
 @dataclass(frozen=True, slots=True)
-class Kept:
+class StoredBlob:
     """A blob that was stored on nodes."""
 
     cid: str
@@ -145,12 +156,14 @@ class Kept:
     epilog="Example: ww blob put --all ./data",
 )
 @click.argument("path", type=click.Path(path_type=Path))
-@several_option
+@nodes_option
 @all_option
 @click.option("--name", help="The blob's name on the nodes; by default the file name.")
 @client_options
 @json_option
-def put(*, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | None, **options: Any) -> Kept:
+def put(
+    *, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | None, **options: Any
+) -> StoredBlob:
     """Upload the file or directory PATH, and pin it until it is removed.
 
     Only missing data is uploaded, and only once: other nodes fetch it from the first one.
@@ -162,9 +175,9 @@ def put(*, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | Non
         raise CommandError(f"there is no file {path}", exit_code=ExitCode.NOT_FOUND)
     called = path.resolve().name if name is None else name
 
-    async def send() -> Kept:
+    async def send() -> StoredBlob:
         with Progress(f"reading {called}") as told:
-            total, done = _size(path), 0
+            total, done = _estimate_size(path), 0
 
             def hashed(size: int) -> None:
                 nonlocal done
@@ -184,12 +197,12 @@ def put(*, path: Path, nodes: tuple[str, ...], everywhere: bool, name: str | Non
             where = reached[0][0] if len(reached) == 1 else f"{len(reached)} nodes"
             with Progress(f"sending {called} to {where}") as told:
                 await asyncio.gather(*(once.to(partial(keep, blobs), told) for _, blobs in reached))
-            return Kept(str(local.cid), local.manifest.size, [node for node, _ in reached])
+            return StoredBlob(str(local.cid), local.manifest.size, [node for node, _ in reached])
 
     return asyncio.run(send())
 
 
-def _size(path: Path) -> int:
+def _estimate_size(path: Path) -> int:
     """Estimate the number of bytes to read."""
     files = (Path(at, name) for at, _, names in os.walk(path) for name in names) if path.is_dir() else (path,)
     return sum(file.stat().st_size for file in files if file.is_file())
@@ -200,34 +213,34 @@ def _size(path: Path) -> int:
     epilog="Example: ww blob pin --all data",
 )
 @click.argument("blob")
-@several_option
+@nodes_option
 @all_option
 @click.option("--name", default="", help="The blob's name on the nodes.")
 @client_options
 @json_option
-def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **options: Any) -> Kept:
+def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **options: Any) -> StoredBlob:
     """Pin BLOB on nodes until it is removed. Nodes that lack it fetch it from other nodes."""
 
-    async def keep() -> Kept:
+    async def keep() -> StoredBlob:
         from wetware.cli.fleet import fleet
 
         async with fleet(**options) as cluster:
-            _, here = await _blobs(cluster, cluster.here)
+            _, here = await _open_blob_store(cluster, cluster.here)
             cid = await _resolve_blob(blob, here)
             rows = cluster.chosen(nodes, []) if nodes or everywhere else [cluster.here]
-            reached = [await _blobs(cluster, row) for row in rows]
+            reached = [await _open_blob_store(cluster, row) for row in rows]
             called = name or (blob if blob != str(cid) else "")
             with Progress(f"pinning {blob[:20]} on {len(rows)} nodes") as told:
                 await asyncio.gather(
                     *(blobs.fetch(cid, pin=True, name=called, told=told) for _, blobs in reached)
                 )
-            return Kept(str(cid), None, [node for node, _ in reached])
+            return StoredBlob(str(cid), None, [node for node, _ in reached])
 
     return asyncio.run(keep())
 
 
 @dataclass(frozen=True, slots=True)
-class Saved(Silent):
+class DownloadedBlob(Silent):
     """A blob that was downloaded to this machine."""
 
     cid: str
@@ -245,14 +258,14 @@ class Saved(Silent):
 @on_option
 @client_options
 @json_option
-def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> Saved:
+def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> DownloadedBlob:
     """Download BLOB to TARGET, which must not exist. TARGET defaults to the blob's name.
 
     If TARGET is -, write a file to stdout. An interrupted download is resumed. If the node lacks the blob, it
     fetches it from other nodes.
     """
 
-    async def copy() -> Saved:
+    async def copy() -> DownloadedBlob:
         async with _blob_stores([on] if on else [], False, options) as [(_, blobs)]:
             cid = await _resolve_blob(blob, blobs)
             with Progress(f"downloading {blob[:20]}") as told:
@@ -267,20 +280,20 @@ def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> Sa
                         async for part in parts:
                             sys.stdout.buffer.write(part)
                     sys.stdout.buffer.flush()
-                    return Saved(str(cid), "-")
+                    return DownloadedBlob(str(cid), "-")
                 name = stored[cid.binary].name if cid.binary in stored else ""
                 path = target or Path(Path(name).name or str(cid))
                 try:
                     await blobs.save(cid, path, told=told)
                 except OSError as problem:
                     raise CommandError(f"cannot write {path}: {problem.strerror}") from None
-                return Saved(str(cid), str(path))
+                return DownloadedBlob(str(cid), str(path))
 
     return asyncio.run(copy())
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class BlobList:
     """The blobs of a node."""
 
     rows: Sequence[Blob]
@@ -327,17 +340,17 @@ class Listed:
 @on_option
 @client_options
 @json_option
-def ls(*, on: str | None, **options: Any) -> Listed:
+def ls(*, on: str | None, **options: Any) -> BlobList:
     """List the blobs on a node. Unpinned blobs are evicted when the node needs space."""
 
     async def ask() -> list[Blob]:
         async with _blob_stores([on] if on else [], False, options) as [(_, blobs)]:
             return await blobs.list()
 
-    return Listed(asyncio.run(ask()))
+    return BlobList(asyncio.run(ask()))
 
 
-class Removed(Removal):
+class RemovedBlobs(Removal):
     """The result of `ww blob rm`: the removed blobs, and the names that were not found on any node."""
 
     KEY = "removed"
@@ -345,17 +358,17 @@ class Removed(Removal):
 
 @click.command(short_help="Remove blobs from nodes.", epilog="Example: ww blob rm --all data")
 @click.argument("blobs", metavar="BLOB...", nargs=-1, required=True)
-@several_option
+@nodes_option
 @all_option
 @client_options
 @json_option
-def rm(*, blobs: tuple[str, ...], nodes: tuple[str, ...], everywhere: bool, **options: Any) -> Removed:
+def rm(*, blobs: tuple[str, ...], nodes: tuple[str, ...], everywhere: bool, **options: Any) -> RemovedBlobs:
     """Remove blobs from nodes, even if they are pinned.
 
     The exit code is 127 if any blob is on none of the nodes; the others are still removed.
     """
 
-    async def remove() -> Removed:
+    async def remove() -> RemovedBlobs:
         done: list[str] = []
         missing: list[str] = []
         async with _blob_stores(nodes, everywhere, options) as reached:
@@ -368,6 +381,6 @@ def rm(*, blobs: tuple[str, ...], nodes: tuple[str, ...], everywhere: bool, **op
                         if error.exit_code != ExitCode.NOT_FOUND:
                             raise
                 (done if gone else missing).append(name)
-        return Removed(done, missing)
+        return RemovedBlobs(done, missing)
 
     return asyncio.run(remove())

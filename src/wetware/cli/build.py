@@ -17,7 +17,7 @@ from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Fields, Table
-from wetware.cli.toolchains import C_ENDINGS, compile_c, compile_go, compile_zig
+from wetware.cli.toolchains import C_SUFFIXES, compile_c, compile_go, compile_zig
 from wetware.cli.waiting import Waiting
 
 if TYPE_CHECKING:
@@ -164,13 +164,13 @@ def find_source(path: Path) -> Source:
     if not path.exists():
         raise CommandError(f"there is no file {path}", exit_code=ExitCode.NOT_FOUND)
     if path.is_dir():
-        return _in_folder(path)
+        return _find_source_in_folder(path)
     folder, file = path.resolve().parent, path.resolve()
     if path.suffix == ".py":
         return Source("python", folder, (file,), path.stem if path.name != _MAIN_PY else folder.name)
     if path.suffix == ".go":
         return Source("go", folder, (file,), path.stem)
-    if path.suffix in C_ENDINGS:
+    if path.suffix in C_SUFFIXES:
         return Source("c", folder, (file,), path.stem)
     if path.suffix == ".zig":
         return Source("zig", folder, (file,), path.stem)
@@ -179,10 +179,12 @@ def find_source(path: Path) -> Source:
     hint = "ww build accepts .py, .go, .c, .cpp, .zig and .rs files, and folders"
     if path.suffix in {".wasm", ".wat", ".pyz"}:
         hint = f"it is already built: ww run {path}"
-    raise CommandError(f"{path} cannot be built here", exit_code=ExitCode.NOT_RUNNABLE, hint=hint)
+    raise CommandError(
+        f"cannot build {path}: unsupported file type", exit_code=ExitCode.NOT_RUNNABLE, hint=hint
+    )
 
 
-def _in_folder(path: Path) -> Source:
+def _find_source_in_folder(path: Path) -> Source:
     folder = path.resolve()
     name = folder.name or "program"
     candidates: list[tuple[Source, str]] = []
@@ -199,7 +201,7 @@ def _in_folder(path: Path) -> Source:
             for place in (folder, folder / "src")
             if place.is_dir()
             for file in place.iterdir()
-            if file.suffix in C_ENDINGS
+            if file.suffix in C_SUFFIXES
         )
     )
     if (folder / "Cargo.toml").is_file() and not candidates:

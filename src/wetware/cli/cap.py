@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from wetware.services.capstore.store import Entry, Store
 
-__all__ = ["Deleted", "Entries", "Found", "cap", "get", "ls", "rm"]
+__all__ = ["CapabilityList", "CapabilityStatus", "DeletedCapabilities", "cap", "get", "ls", "rm"]
 
 
 class _Commands(LazyGroup):
@@ -61,7 +61,7 @@ async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store
 
 
 @dataclass(frozen=True, slots=True)
-class Entries:
+class CapabilityList:
     """The entries of a capability store, sorted by name."""
 
     rows: Sequence[Entry]
@@ -87,7 +87,7 @@ class Entries:
 @on_option
 @client_options
 @json_option
-def ls(*, prefix: str, on: str | None, **options: Any) -> Entries:
+def ls(*, prefix: str, on: str | None, **options: Any) -> CapabilityList:
     """List stored capabilities, optionally only those whose names start with PREFIX.
 
     A capability is shown as `lost` if its provider has disconnected.
@@ -97,11 +97,11 @@ def ls(*, prefix: str, on: str | None, **options: Any) -> Entries:
         async with _store(on, options) as store:
             return await store.list(prefix)
 
-    return Entries(asyncio.run(ask()))
+    return CapabilityList(asyncio.run(ask()))
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class CapabilityStatus:
     """The state of a named capability: `live`, `lost`, `silent` or `missing`."""
 
     name: str
@@ -130,7 +130,7 @@ class Found:
 @on_option
 @client_options
 @json_option
-def get(*, name: str, on: str | None, **options: Any) -> Found:
+def get(*, name: str, on: str | None, **options: Any) -> CapabilityStatus:
     """Look up the capability NAME and ping its provider.
 
     The exit code is 0 if the provider responds, 127 if there is no such capability, and 1 if the provider has
@@ -152,10 +152,10 @@ def get(*, name: str, on: str | None, **options: Any) -> Found:
             except TimeoutError:
                 return "silent"
 
-    return Found(name, asyncio.run(ask()))
+    return CapabilityStatus(name, asyncio.run(ask()))
 
 
-class Deleted(Removal):
+class DeletedCapabilities(Removal):
     """The capabilities that were deleted, and the names that were not found."""
 
     KEY = "deleted"
@@ -166,7 +166,7 @@ class Deleted(Removal):
 @on_option
 @client_options
 @json_option
-def rm(*, names: tuple[str, ...], on: str | None, **options: Any) -> Deleted:
+def rm(*, names: tuple[str, ...], on: str | None, **options: Any) -> DeletedCapabilities:
     """Delete the named capabilities from the store. Programs that already hold one can still use it.
 
     The exit code is 127 if any name does not exist; the others are still deleted.
@@ -177,6 +177,6 @@ def rm(*, names: tuple[str, ...], on: str | None, **options: Any) -> Deleted:
             return [await store.delete(name) for name in names]
 
     deleted = dict(zip(names, asyncio.run(delete()), strict=True))
-    return Deleted(
+    return DeletedCapabilities(
         [name for name, done in deleted.items() if done], [name for name, done in deleted.items() if not done]
     )

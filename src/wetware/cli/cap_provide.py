@@ -19,7 +19,7 @@ from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.interrupts import interruptible
 from wetware.cli.joining import client_options, connected
-from wetware.cli.network import network_given, network_options
+from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.results import Silent
 
 if TYPE_CHECKING:
@@ -27,14 +27,14 @@ if TYPE_CHECKING:
     from wetware.client.provider import Provider
     from wetware.cluster_client import ClusterClient
 
-__all__ = ["Provided", "provide"]
+__all__ = ["ProvideResult", "provide"]
 
 POLL_INTERVAL_SECONDS: Final = 1.0
 """How often to check the cluster for new nodes."""
 
 
 @dataclass(frozen=True, slots=True)
-class Provided(Silent):
+class ProvideResult(Silent):
     """A capability that was provided until the command was stopped."""
 
     name: str
@@ -54,20 +54,20 @@ class Provided(Silent):
 @click.option("--replace", is_flag=True, help="Replace an existing provider of this name.")
 @client_options
 @json_option
-def provide(*, name: str, replace: bool, **options: Any) -> Provided:
+def provide(*, name: str, replace: bool, **options: Any) -> ProvideResult:
     """Register a capability called NAME in every node's capability store, until Ctrl-C or SIGTERM.
 
     With --http the capability sends HTTP requests; with --connect it opens TCP connections. The traffic
     originates from this machine. Nodes that join later receive the capability too.
     """
-    http, tcp = network_given(options)
+    http, tcp = pop_network_options(options)
     if (http is None) == (tcp is None):
         raise click.UsageError("specify exactly one of --http HOST and --connect HOST:PORT")
     from wetware.client.provider import Provider
 
     provider = Provider(name, http or tcp, replace=replace)  # type: ignore[arg-type]  # exactly one is set
     asyncio.run(interruptible(lambda interrupts: _provide(provider, options, interrupts)))
-    return Provided(name)
+    return ProvideResult(name)
 
 
 async def _provide(provider: Provider, options: dict[str, Any], interrupts: Interrupts) -> None:

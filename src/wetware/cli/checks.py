@@ -31,11 +31,11 @@ State = Literal["ok", "missing", "wrong"]
 Outcome = tuple[State, str, str]
 """The state, description and remedy of a finding."""
 
-_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
+_EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 MIN_FREE_BYTES: Final = 1 << 30
 MIN_OPEN_FILES: Final = 1024
 MIN_PROCESSES: Final = 1000
-_UNSYNCHRONIZED: Final = 5  # TIME_ERROR of adjtimex(2)
+_CLOCK_UNSYNCHRONIZED: Final = 5  # TIME_ERROR of adjtimex(2)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +68,7 @@ def examine(what: str, survey: Survey | None = None) -> Finding:
     return Finding(what, state, found, todo)
 
 
-def _modules() -> Outcome:
+def _check_compiled_modules() -> Outcome:
     from wetware.base.extension_modules import is_compiled
 
     if is_compiled():
@@ -80,7 +80,7 @@ def _modules() -> Outcome:
     )
 
 
-def _engine() -> Outcome:
+def _check_engine() -> Outcome:
     import asyncio
     from importlib.metadata import version
 
@@ -88,14 +88,14 @@ def _engine() -> Outcome:
 
     async def run() -> int:
         async with Node() as node:
-            return await (await node.spawn(_PROGRAM)).wait()
+            return await (await node.spawn(_EMPTY_PROGRAM)).wait()
 
     if code := asyncio.run(run()):
         return "wrong", f"an empty program exited with {code}", "reinstall wetware"
     return "ok", f"wasmtime {version('wasmtime')} runs programs", ""
 
 
-def _isolation() -> Outcome:
+def _check_isolation() -> Outcome:
     import asyncio
 
     from wetware import Node
@@ -103,7 +103,7 @@ def _isolation() -> Outcome:
 
     async def run() -> int:
         async with Node() as node:
-            return await (await node.spawn(_PROGRAM, isolation="process")).wait()
+            return await (await node.spawn(_EMPTY_PROGRAM, isolation="process")).wait()
 
     if sys.platform != "linux":
         return "missing", "process isolation needs Linux", ""
@@ -115,7 +115,7 @@ def _isolation() -> Outcome:
     return "ok", "isolated processes work, confined by Landlock and seccomp", ""
 
 
-def _bounds_checks() -> Outcome:
+def _check_guard_pages() -> Outcome:
     from wetware.wasm.memories import has_addresses
 
     if not has_addresses():
@@ -132,7 +132,7 @@ def _bounds_checks() -> Outcome:
     )
 
 
-def _cache() -> Outcome:
+def _check_cache() -> Outcome:
     from wetware.wasm.loading.compiled_cache import CompiledCache
 
     directory = CompiledCache().directory
@@ -145,7 +145,7 @@ def _cache() -> Outcome:
     return "ok", str(directory), ""
 
 
-def _keys() -> Outcome:
+def _check_keys() -> Outcome:
     from wetware.base.private_directory import private_directory
     from wetware.cluster.keys.key_file import load_key
     from wetware.cluster.keys.key_paths import cluster_key_path, data_path, load_ring
@@ -162,7 +162,7 @@ def _keys() -> Outcome:
     return "ok", f"{ring} has the cluster key {load_ring(ring).keys[0].id.hex()}", ""
 
 
-def _network() -> Outcome:
+def _check_network() -> Outcome:
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
     directory = RuntimeDirectory()
@@ -181,18 +181,18 @@ def _network() -> Outcome:
     )
 
 
-def _clock() -> Outcome:
+def _check_clock() -> Outcome:
     installed = Path(__file__).stat().st_mtime
     if time.time() < installed:
         return "wrong", "the clock shows a time before wetware was installed", "timedatectl set-ntp true"
     adjtimex = getattr(ctypes.CDLL(None), "adjtimex", None) if sys.platform == "linux" else None
     # The buffer is larger than a `struct timex`. With `modes` set to 0, the call only reads.
-    if adjtimex is not None and adjtimex(ctypes.create_string_buffer(512)) == _UNSYNCHRONIZED:
+    if adjtimex is not None and adjtimex(ctypes.create_string_buffer(512)) == _CLOCK_UNSYNCHRONIZED:
         return "missing", "the clock is not synchronized with NTP", "timedatectl set-ntp true"
     return "ok", time.strftime("%Y-%m-%d %H:%M:%S %Z"), ""
 
 
-def _descriptors() -> Outcome:
+def _check_open_files() -> Outcome:
     from wetware.cli.loop_errors import raise_open_files
 
     allowed = raise_open_files()
@@ -201,7 +201,7 @@ def _descriptors() -> Outcome:
     return "ok", f"a node may open {allowed or 'any number of'} files", ""
 
 
-def _maps() -> Outcome:
+def _check_memory_maps() -> Outcome:
     from wetware.wasm.memory_maps import MAPS, maps_for
 
     capacity = MAPS.allowed // maps_for(1)
@@ -214,7 +214,7 @@ def _maps() -> Outcome:
     return "ok", f"vm.max_map_count allows {capacity} processes", ""
 
 
-def _python() -> Outcome:
+def _check_python() -> Outcome:
     from wetware.wasm.python.runner import how_to_install_builder, is_kept
 
     if is_kept():
@@ -224,43 +224,43 @@ def _python() -> Outcome:
     return "missing", "the interpreter for Python programs is built at the first run, in about a minute", ""
 
 
-def _go() -> Outcome:
-    from wetware.cli.toolchains import find_go, go_missing
+def _check_go() -> Outcome:
+    from wetware.cli.toolchains import find_go, go_install_hint
 
     found = find_go()
-    return ("ok", found, "") if found else ("missing", "no compiler", go_missing())
+    return ("ok", found, "") if found else ("missing", "no compiler", go_install_hint())
 
 
-def _c() -> Outcome:
-    from wetware.cli.toolchains import find_zig, zig_missing
+def _check_c() -> Outcome:
+    from wetware.cli.toolchains import find_zig, zig_install_hint
 
     found = find_zig()
-    return ("ok", found[-1], "") if found else ("missing", "no compiler", zig_missing())
+    return ("ok", found[-1], "") if found else ("missing", "no compiler", zig_install_hint())
 
 
-def _rust() -> Outcome:
-    from wetware.cli.rust_toolchain import find_rust, rust_missing
+def _check_rust() -> Outcome:
+    from wetware.cli.rust_toolchain import find_rust, rust_install_hint
 
     found = find_rust()
     if found is None:
-        return "missing", "no compiler with a WASI target", rust_missing()
+        return "missing", "no compiler with a WASI target", rust_install_hint()
     return "ok", f"{found.cargo}, for {found.target}", ""
 
 
 CHECKS: Final[dict[str, Callable[[], Outcome] | None]] = {
-    "engine": _engine,
-    "isolation": _isolation,
-    "checks of memory": _bounds_checks,
-    "compiled modules": _modules,
-    "cache": _cache,
-    "keys": _keys,
-    "network": _network,
-    "clock": _clock,
-    "open files": _descriptors,
-    "memory maps": _maps,
-    "Python programs": _python,
-    "Go": _go,
-    "C and Zig": _c,
-    "Rust": _rust,
+    "engine": _check_engine,
+    "isolation": _check_isolation,
+    "checks of memory": _check_guard_pages,
+    "compiled modules": _check_compiled_modules,
+    "cache": _check_cache,
+    "keys": _check_keys,
+    "network": _check_network,
+    "clock": _check_clock,
+    "open files": _check_open_files,
+    "memory maps": _check_memory_maps,
+    "Python programs": _check_python,
+    "Go": _check_go,
+    "C and Zig": _check_c,
+    "Rust": _check_rust,
     **dict.fromkeys(CLUSTER_CHECKS),
 }

@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 
     from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 
-__all__ = ["KeyShown", "key"]
+__all__ = ["KeyCommandResult", "key"]
 
 
 @dataclass(frozen=True, slots=True)
-class KeyShown:
+class KeyCommandResult:
     """A key ring, and the change that a command made to it.
 
     Attributes:
@@ -85,7 +85,7 @@ def _generate_key() -> ClusterKey:
     return ClusterKey(secrets.token_bytes(32))
 
 
-def _load(path: Path) -> KeyRing:
+def _load_key_ring(path: Path) -> KeyRing:
     from wetware.cluster.keys.key_paths import load_ring
 
     if not path.exists():
@@ -95,15 +95,15 @@ def _load(path: Path) -> KeyRing:
     return load_ring(path)
 
 
-def _result(path: Path, ring: KeyRing, done: str = "", *, secret: bool = False) -> KeyShown:
+def _result(path: Path, ring: KeyRing, done: str = "", *, secret: bool = False) -> KeyCommandResult:
     keys = [(item.id.hex(), item.show() if secret else "") for item in ring.keys]
-    return KeyShown(str(path), done, keys)
+    return KeyCommandResult(str(path), done, keys)
 
 
 @key.command(epilog="Example: ww cluster key create")
 @cluster_key_option
 @json_option
-def create(*, cluster_key: Path | None) -> KeyShown:
+def create(*, cluster_key: Path | None) -> KeyCommandResult:
     """Create a cluster key. Fails if one already exists."""
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.key_paths import save_ring
@@ -127,17 +127,17 @@ def create(*, cluster_key: Path | None) -> KeyShown:
 @key.command(epilog="Example: ww cluster key show | ssh bert ww cluster key import")
 @cluster_key_option
 @json_option
-def show(*, cluster_key: Path | None) -> KeyShown:
+def show(*, cluster_key: Path | None) -> KeyCommandResult:
     """Print the cluster key, to copy it to another machine. Anyone who reads it can join the cluster."""
     path = _key_path(cluster_key)
-    return _result(path, _load(path), secret=True)
+    return _result(path, _load_key_ring(path), secret=True)
 
 
 @key.command("import", epilog="Example: ww cluster key import --replace < key")
 @cluster_key_option
 @click.option("--replace", is_flag=True, help="Overwrite an existing key.")
 @json_option
-def import_key(*, cluster_key: Path | None, replace: bool) -> KeyShown:
+def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
     """Read one or more cluster keys from stdin and save them."""
     import sys
 
@@ -153,7 +153,7 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyShown:
     ring = KeyRing([ClusterKey.parse(line) for _, line in said])
     path = _key_path(cluster_key)
     if not save_ring(path, ring, replace=replace):
-        existing = _load(path)
+        existing = _load_key_ring(path)
         if [item.id for item in existing.keys] == [item.id for item in ring.keys]:
             return _result(path, ring, f"{path} already contains this cluster key")
         raise CommandError(f"there is another cluster key at {path}", hint="use --replace to overwrite it")
@@ -165,15 +165,15 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyShown:
 @client_options
 @click.option("--use", "step", flag_value="use", help="Step 2: activate the new key; still accept the old.")
 @click.option("--drop", "step", flag_value="drop", help="Step 3: remove all but the active key.")
-@click.option("--force", is_flag=True, help="With --drop: do not check that no secret needs the old key.")
+@click.option("--force", is_flag=True, help="With --drop: drop the old key even if secrets still need it.")
 @json_option
-def rotate(*, step: str | None, force: bool, **options: Any) -> KeyShown:
+def rotate(*, step: str | None, force: bool, **options: Any) -> KeyCommandResult:
     """Replace the cluster key in three steps, without stopping the cluster."""
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.key_paths import save_ring
 
     path = _key_path(options["cluster_key"])
-    ring = _load(path)
+    ring = _load_key_ring(path)
     if step is None:
         if len(ring.keys) > 1:
             raise CommandError(
@@ -229,7 +229,7 @@ def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bo
     if needing:
         raise CommandError(
             f"the old key is still needed by {counted(needing, 'secret', 'secrets')}",
-            hint="nodes encrypt them again within seconds of `rotate --use`; if not, see their logs. --force "
-            "drops the key, and those secrets with it",
+            hint="nodes re-encrypt secrets within seconds of `rotate --use`; otherwise see their logs. --force "
+            "drops the key anyway, which makes those secrets unreadable",
         )
     return True

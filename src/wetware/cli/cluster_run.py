@@ -23,7 +23,7 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.carried_directories import CarriedDirectories
-from wetware.cli.cluster_run_results import Ran, Started
+from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
 from wetware.cli.exit_codes import ExitCode
@@ -35,15 +35,15 @@ from wetware.cli.options import (
     GRANT,
     PROGRAM,
     VOLUME,
-    environment_given,
     environment_options,
     limit_options,
     limits_of,
+    pop_environment_options,
     stdin_option,
 )
-from wetware.cli.placing import placed
+from wetware.cli.placing import choose_nodes
 from wetware.cli.script_packages import with_packages
-from wetware.cli.serving import serving_given, serving_options
+from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.errors import LimitError
 from wetware.process.reasons import NodeLost
 
@@ -151,7 +151,7 @@ def run(
     cluster_key: Path | None,
     timeout: float,
     **given: Any,
-) -> Ran | Started:
+) -> ExitedProcesses | DetachedProcesses:
     """Run FILE (.wasm, .wat, .py, or a folder; - reads it from stdin) on a node, with ARGUMENTS.
 
     FILE may also be the CID of a program that is cached on a node of the cluster.
@@ -172,18 +172,18 @@ def run(
     if file == "-" and given["stdin"]:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")
     reach = {"peers": peers, "ns": ns, "cluster_key": cluster_key, "timeout": timeout}
-    job = _Job(file, given)
+    job = _RunOptions(file, given)
     return asyncio.run(interruptible(lambda interrupts: _run(job, reach, on, spread, where, interrupts)))
 
 
-class _Job:
+class _RunOptions:
     """The program and the options of one command."""
 
     def __init__(self, file: str, given: dict[str, Any]) -> None:
         self.file = file
         self.name = "stdin" if file == "-" else Path(file).name
         self.arguments: tuple[str, ...] = given.pop("arguments")
-        self.environment: dict[str, str] = environment_given(given)
+        self.environment: dict[str, str] = pop_environment_options(given)
         self.volumes: tuple[VolumeGrant, ...] = given.pop("volumes")
         self.directories = CarriedDirectories(given.pop("directories"))
         self.original: bool = given.pop("original")
@@ -196,7 +196,7 @@ class _Job:
         self.raw: bool = given.pop("raw_output")
         self.fetch: bool = not given.pop("no_fetch")
         self.isolated: bool = given.pop("isolated")
-        self.serve = serving_given(given)
+        self.serve = pop_serving_options(given)
         if self.serve is not None and self.stdin:
             raise click.UsageError(
                 "--serve and --stdin cannot be used together: a web application has no input"
@@ -210,7 +210,7 @@ class _Job:
             CommandError: the file does not exist, or is not a program.
         """
         from wetware.cli.kept_program import cid_of
-        from wetware.cli.loading import INSPECT, loading
+        from wetware.cli.loading import INSPECT_HINT, loading
         from wetware.cli.run import read_program
         from wetware.services.blobs.program_source import ProgramSource
         from wetware.wasm.loading.loader import program_bytes
@@ -220,30 +220,30 @@ class _Job:
         source: bytes | Path = read_program(sys.stdin.buffer) if self.file == "-" else Path(self.file)
         if self.fetch:
             source = await asyncio.to_thread(with_packages, source, self.name)
-        with loading(self.name, lambda: INSPECT):
+        with loading(self.name, lambda: INSPECT_HINT):
             return ProgramSource(await program_bytes(source))
 
 
 async def _run(
-    job: _Job,
+    job: _RunOptions,
     reach: dict[str, Any],
     on: str | None,
     spread: int | None,
     where: tuple[str, ...],
     interrupts: Interrupts,
-) -> Ran | Started:
+) -> ExitedProcesses | DetachedProcesses:
     from wetware.cli.fleet import fleet
-    from wetware.cli.kept_program import find_holder
+    from wetware.cli.kept_program import find_cache_with_program
     from wetware.wasm.loading.cid import Cid
 
     program = await job.program()
     cid = str(program if isinstance(program, Cid) else program.cid)
     async with fleet(**reach) as cluster:
         if isinstance(program, Cid):
-            await find_holder(cluster, program)
+            await find_cache_with_program(cluster, program)
         await job.directories.read()
         missing = await job.directories.missing(cluster, job.volumes) if on is None else None
-        rows = placed(cluster, on, spread, where, missing)
+        rows = choose_nodes(cluster, on, spread, where, missing)
         started = time.perf_counter()
         processes = await _spawn_all(cluster, rows, job, program)
         entry = cluster.client.connection
@@ -251,7 +251,7 @@ async def _run(
             if job.serve is not None:
                 await asyncio.gather(*(announce_site(process) for process in processes))
             short = [f"{p.pid}@{cluster.short[row.peer]}" for p, row in zip(processes, rows, strict=True)]
-            return Started(cid, [process.address for process in processes], short)
+            return DetachedProcesses(cid, [process.address for process in processes], short)
 
         def kill_all() -> None:
             killing.extend(asyncio.ensure_future(kill(process)) for process in processes)
@@ -286,11 +286,11 @@ async def _run(
         for task in killing:
             task.cancel()
         code = 0 if interrupts.received is None else int(SIGNALS[interrupts.received])
-        return Ran(job.name, cid, ends, code)
+        return ExitedProcesses(job.name, cid, ends, code)
 
 
 async def _spawn_all(
-    cluster: Fleet, rows: Sequence[NodeRow], job: _Job, program: ProgramSource | Cid
+    cluster: Fleet, rows: Sequence[NodeRow], job: _RunOptions, program: ProgramSource | Cid
 ) -> list[RemoteProcess]:
     """Start one process for each entry of `rows`, which may list a node several times.
 
@@ -319,13 +319,15 @@ async def _spawn_all(
         notifying.cancel()
 
 
-async def _prepare_node(cluster: Fleet, row: NodeRow, job: _Job, program: ProgramSource | Cid) -> RemoteNode:
+async def _prepare_node(
+    cluster: Fleet, row: NodeRow, job: _RunOptions, program: ProgramSource | Cid
+) -> RemoteNode:
     """Have a node fetch and compile the program. Return the node, connected directly if possible."""
-    from wetware.cli.loading import INSPECT, loading
+    from wetware.cli.loading import INSPECT_HINT, loading
 
     node = await cluster.client.at(row.peer)
     node.timeout = SPAWN_TIMEOUT_SECONDS
-    with loading(f"{_node_label(cluster, row)}: {job.name}", lambda: INSPECT):
+    with loading(f"{_node_label(cluster, row)}: {job.name}", lambda: INSPECT_HINT):
         await node.prepare(program)
     node.timeout = cluster.timeout
     return node
@@ -338,7 +340,7 @@ def _node_label(cluster: Fleet, row: NodeRow) -> str:
 async def _spawn(
     cluster: Fleet,
     row: NodeRow,
-    job: _Job,
+    job: _RunOptions,
     program: ProgramSource | Cid,
     prepared: asyncio.Future[RemoteNode],
 ) -> RemoteProcess:

@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from wetware.cli.nodes import NodeRow
     from wetware.process.reasons import ExitReason
 
-__all__ = ["Ran", "Started"]
+__all__ = ["DetachedProcesses", "ExitedProcesses"]
 
 
 @dataclass(frozen=True, slots=True)
-class Started:
+class DetachedProcesses:
     """Detached processes, by full address (`pid@peer id`) and by short address."""
 
     cid: str
@@ -42,7 +42,7 @@ class Started:
 
 
 @dataclass(frozen=True, slots=True)
-class Ran:
+class ExitedProcesses:
     """The outcome of processes that ran to completion.
 
     Attributes:

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteProcess
     from wetware.process.reasons import ExitReason
 
-__all__ = ["TARGET", "Done", "Ended", "kill", "pause", "resume", "wait"]
+__all__ = ["TARGET", "ControlResult", "WaitResult", "kill", "pause", "resume", "wait"]
 
 
-class _TargetKind(Kind):
+class _TargetParamType(Kind):
     name = "pid[@node]"
 
     def read(self, text: str) -> Target:
@@ -39,15 +39,15 @@ class _TargetKind(Kind):
             raise ValueError(str(error)) from None
 
 
-TARGET = _TargetKind()
+TARGET = _TargetParamType()
 
-_targets = click.argument(
+_targets_argument = click.argument(
     "targets", metavar="PID[@NODE]...", nargs=-1, required=True, type=TARGET, shell_complete=complete_process
 )
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
+class ControlResult:
     """The processes that a command changed, and those for which it failed.
 
     Attributes:
@@ -85,12 +85,12 @@ def _apply_to_targets(
     targets: Sequence[Target],
     options: dict[str, Any],
     action: Callable[[Fleet, Target], Awaitable[str]],
-) -> Done:
+) -> ControlResult:
     from wetware.cli.app import as_command_error
     from wetware.cli.fleet import fleet
     from wetware.cli.render import error
 
-    async def do() -> Done:
+    async def do() -> ControlResult:
         done: list[str] = []
         failed: list[tuple[str, str]] = []
         code = 0
@@ -105,7 +105,7 @@ def _apply_to_targets(
                     code = code or failure.exit_code
                 else:
                     done.append(address)
-        return Done(verb, done, failed, code)
+        return ControlResult(verb, done, failed, code)
 
     return asyncio.run(do())
 
@@ -127,10 +127,10 @@ def _without_retry(
 
 
 @click.command(short_help="Kill processes and their descendants.", epilog="Example: ww kill 7@k3fWq9")
-@_targets
+@_targets_argument
 @client_options
 @json_option
-def kill(*, targets: tuple[Target, ...], **options: Any) -> Done:
+def kill(*, targets: tuple[Target, ...], **options: Any) -> ControlResult:
     """Kill processes and their descendants.
 
     Identify a process by its pid, or by PID@NODE if several nodes have a process with that pid.
@@ -145,11 +145,11 @@ def kill(*, targets: tuple[Target, ...], **options: Any) -> Done:
 
 
 @click.command(short_help="Pause processes until `ww resume`.", epilog="Example: ww pause 7@k3fWq9")
-@_targets
+@_targets_argument
 @click.option("--force", is_flag=True, help="Pause immediately, without notifying the program.")
 @client_options
 @json_option
-def pause(*, targets: tuple[Target, ...], force: bool, **options: Any) -> Done:
+def pause(*, targets: tuple[Target, ...], force: bool, **options: Any) -> ControlResult:
     """Pause processes until `ww resume`.
 
     A program that handles the pause event pauses itself; any other is stopped between two instructions.
@@ -160,16 +160,16 @@ def pause(*, targets: tuple[Target, ...], force: bool, **options: Any) -> Done:
 
 
 @click.command(short_help="Resume paused processes.", epilog="Example: ww resume 7@k3fWq9")
-@_targets
+@_targets_argument
 @client_options
 @json_option
-def resume(*, targets: tuple[Target, ...], **options: Any) -> Done:
+def resume(*, targets: tuple[Target, ...], **options: Any) -> ControlResult:
     """Resume paused processes."""
     return _apply_to_targets("resumed", targets, options, _without_retry(lambda process: process.resume()))
 
 
 @dataclass(frozen=True, slots=True)
-class Ended:
+class WaitResult:
     """The exit reasons of processes.
 
     Attributes:
@@ -205,10 +205,10 @@ class Ended:
 
 
 @click.command(short_help="Wait for processes to exit.", epilog="Example: ww wait 7@k3fWq9")
-@_targets
+@_targets_argument
 @client_options
 @json_option
-def wait(*, targets: tuple[Target, ...], **options: Any) -> Ended:
+def wait(*, targets: tuple[Target, ...], **options: Any) -> WaitResult:
     """Wait for processes to exit, however long that takes.
 
     --timeout limits only the time to reach them. The exit code is the first non-zero exit code among the
@@ -216,10 +216,10 @@ def wait(*, targets: tuple[Target, ...], **options: Any) -> Ended:
     """
     from wetware.cli.fleet import fleet
 
-    async def watch() -> Ended:
+    async def watch() -> WaitResult:
         async with fleet(**options) as cluster:
             processes = [await cluster.named(target) for target in targets]
             reasons = await asyncio.gather(*(process.monitor() for process in processes))
-            return Ended([(p.address, reason) for p, reason in zip(processes, reasons, strict=True)])
+            return WaitResult([(p.address, reason) for p, reason in zip(processes, reasons, strict=True)])
 
     return asyncio.run(watch())

@@ -11,16 +11,16 @@ if TYPE_CHECKING:
 
     from wetware.cluster_client import ClusterClient
 
-__all__ = ["capabilities_given", "capability_option"]
+__all__ = ["capability_option", "parse_capability_options"]
 
-_FORMS = "queue:NAME, service:NAME, functions, store:PREFIX, store:read:PREFIX or cluster/NAME"
+_CAPABILITY_SYNTAX = "queue:NAME, service:NAME, functions, store:PREFIX, store:read:PREFIX or cluster/NAME"
 
 capability_option = click.option(
-    "--capability", metavar="VARIABLE=WHAT", multiple=True, help=f"Grant {_FORMS}. Repeatable."
+    "--capability", metavar="VARIABLE=WHAT", multiple=True, help=f"Grant {_CAPABILITY_SYNTAX}. Repeatable."
 )
 
 
-async def capabilities_given(client: ClusterClient, words: Sequence[str]) -> dict[str, Any]:
+async def parse_capability_options(client: ClusterClient, words: Sequence[str]) -> dict[str, Any]:
     """Convert the `--capability` values to `{"capabilities": ...}`, or to an empty dict if there are none."""
     found: dict[str, object] = {}
     for word in words:
@@ -40,5 +40,7 @@ async def capabilities_given(client: ClusterClient, words: Sequence[str]) -> dic
             case [name, *_] if name.startswith("cluster/"):
                 found[variable] = what
             case _:
-                raise click.UsageError(f"invalid --capability {word!r}: write VARIABLE= followed by {_FORMS}")
+                raise click.UsageError(
+                    f"invalid --capability {word!r}: write VARIABLE= followed by {_CAPABILITY_SYNTAX}"
+                )
     return {"capabilities": found} if found else {}

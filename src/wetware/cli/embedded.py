@@ -22,7 +22,7 @@ from wetware.base.records import field, record
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
-from wetware.cli.loading import INSPECT, loading
+from wetware.cli.loading import INSPECT_HINT, loading
 from wetware.cli.results import Block, Text
 from wetware.errors import LimitError
 from wetware.process.reasons import Exited, Trapped
@@ -124,7 +124,7 @@ class RunResult:
         return self.summary
 
 
-class _Outputs:
+class _OutputStreams:
     """Tracks the output streams of this command that guests write to."""
 
     def __init__(self, *, raw: bool) -> None:
@@ -174,7 +174,7 @@ async def run_embedded(
     return await interruptible(lambda interrupts: _load_and_run(request, interrupts, on_slow, on_loaded))
 
 
-def _runs_alone(request: RunRequest) -> bool:
+def _runs_single_module(request: RunRequest) -> bool:
     """Return whether the node will run a single core module and nothing else."""
     if request.executor or request.serve is not None:
         return False
@@ -197,9 +197,9 @@ async def _load_and_run(
 ) -> RunResult:
     from wetware import Node
 
-    outputs = _Outputs(raw=request.raw_output)
+    outputs = _OutputStreams(raw=request.raw_output)
     async with Node(
-        clean=outputs.clean, load_seconds=request.compile_time, command=_runs_alone(request)
+        clean=outputs.clean, load_seconds=request.compile_time, command=_runs_single_module(request)
     ) as node:
         started = time.perf_counter()
         with loading(request.name, lambda: hint_for(request)):
@@ -286,7 +286,7 @@ def hint_for(request: RunRequest) -> str:
             return "use ww new to create a runnable project"
         if program.is_dir() or program.suffix in _PYTHON_SUFFIXES:
             return ""  # the error message includes the remedy
-    return INSPECT
+    return INSPECT_HINT
 
 
 async def _spawn(node: Node, program: Program, request: RunRequest) -> Process:

@@ -22,7 +22,15 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import connected
-from wetware.cli.nodes import NodeRow, NoNodeError, Target, find_node, fits, parse_condition, short_names
+from wetware.cli.nodes import (
+    NodeRow,
+    NoNodeError,
+    Target,
+    find_node,
+    matches_conditions,
+    parse_condition,
+    short_names,
+)
 from wetware.client.reconnecting import NamedProcess
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, WetwareError
@@ -35,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["Fleet", "Unreachable", "fleet"]
+__all__ = ["Fleet", "UnreachableNode", "fleet"]
 
 T = TypeVar("T")
 
@@ -44,7 +52,7 @@ MAX_CONCURRENT_DIALS = 64
 
 
 @dataclass(frozen=True, slots=True)
-class Unreachable:
+class UnreachableNode:
     """A node that did not respond.
 
     Attributes:
@@ -70,9 +78,9 @@ class Fleet:
         self.timeout = timeout
         self.client = client
         self._set_nodes(rows)
-        self._through = client.connection
+        self._entry_connection = client.connection
         self._nodes: dict[str, RemoteNode] = {}
-        self._dials = asyncio.Semaphore(MAX_CONCURRENT_DIALS)
+        self._dial_slots = asyncio.Semaphore(MAX_CONCURRENT_DIALS)
 
     def _set_nodes(self, rows: list[NodeRow]) -> None:
         client = self.client
@@ -92,7 +100,7 @@ class Fleet:
         """Return the named nodes (all nodes if none is named) that match every condition."""
         conditions = [parse_condition(text) for text in where]
         named = list({row.peer: row for row in (find_node(name, self.rows) for name in names)}.values())
-        return [row for row in named or self.rows if fits(row, conditions)]
+        return [row for row in named or self.rows if matches_conditions(row, conditions)]
 
     async def node(self, row: NodeRow) -> RemoteNode:
         """Connect to a node through the entry node.
@@ -103,23 +111,25 @@ class Fleet:
         """
         first = await self.client.reached()
         first.timeout = self.timeout
-        if self._through is not self.client.connection:  # nodes dialled over the lost connection are unusable
-            self._through = self.client.connection
+        if (
+            self._entry_connection is not self.client.connection
+        ):  # nodes dialled over the lost connection are unusable
+            self._entry_connection = self.client.connection
             self._nodes.clear()
         if row.peer == first.peer:
             return first
         known = self._nodes.get(row.peer)
         if known is None:
-            through = self._through
-            async with self._dials:
+            through = self._entry_connection
+            async with self._dial_slots:
                 known = await first.dial(PeerId.parse(row.peer)) or first
-            if through is self._through:
+            if through is self._entry_connection:
                 self._nodes[row.peer] = known
         return known
 
     async def ask_all(
         self, rows: Iterable[NodeRow], question: Callable[[RemoteNode], Awaitable[T]]
-    ) -> tuple[dict[str, T], list[Unreachable]]:
+    ) -> tuple[dict[str, T], list[UnreachableNode]]:
         """Query several nodes concurrently. Return the responses by peer id, and the unreachable nodes.
 
         Args:
@@ -127,21 +137,21 @@ class Fleet:
             question: queries one node. It may be retried, so it must not change anything.
         """
 
-        async def ask(row: NodeRow) -> T | Unreachable:
+        async def ask(row: NodeRow) -> T | UnreachableNode:
             try:
                 async with asyncio.timeout(self.timeout):
                     return await self.client.repeat(partial(self._query_node, row, question))
             except TimeoutError:
-                return Unreachable(row, f"no answer within {self.timeout:g} s")
+                return UnreachableNode(row, f"no answer within {self.timeout:g} s")
             except WetwareError as error:
-                return Unreachable(row, str(error))
+                return UnreachableNode(row, str(error))
 
         asked = list(rows)
         answers = await asyncio.gather(*(ask(row) for row in asked))
         good: dict[str, T] = {}
-        bad: list[Unreachable] = []
+        bad: list[UnreachableNode] = []
         for row, answer in zip(asked, answers, strict=True):
-            if isinstance(answer, Unreachable):
+            if isinstance(answer, UnreachableNode):
                 bad.append(answer)
             else:
                 good[row.peer] = answer
@@ -154,7 +164,7 @@ class Fleet:
 
     async def processes(
         self, rows: Iterable[NodeRow], *, ended: bool = False
-    ) -> tuple[dict[str, list[ProcessInfo]], list[Unreachable]]:
+    ) -> tuple[dict[str, list[ProcessInfo]], list[UnreachableNode]]:
         """List each node's processes in pid order. With `ended`, include recently exited processes."""
 
         async def ask(node: RemoteNode) -> list[ProcessInfo]:
@@ -214,7 +224,7 @@ class Fleet:
             row = rows[0]
 
         async def find(node: RemoteNode) -> tuple[RemoteProcess, Connection]:
-            through = self._through
+            through = self._entry_connection
             try:
                 return await node.find(target.pid), through
             except BrokenError:

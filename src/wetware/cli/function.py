@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 __all__ = ["answer", "cancel", "function", "ls", "register", "rm", "show", "start"]
 
 T = TypeVar("T")
-_CONNECTION = ("peers", "ns", "cluster_key", "timeout")
+_CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
 
 
 class _Commands(LazyGroup):
@@ -79,14 +79,14 @@ def _with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping
     return asyncio.run(run())
 
 
-def _value(word: str) -> object:
+def _parse_json_or_text(word: str) -> object:
     try:
         return json.loads(word)
     except ValueError:
         return word
 
 
-def _source(file: str) -> str:
+def _read_source(file: str) -> str:
     """Return the source in a file, or the argument itself if it is the name of a registered function."""
     from importlib.util import decode_source
 
@@ -105,7 +105,7 @@ def _source(file: str) -> str:
 @click.command(short_help="Start a function.", epilog="Example: ww function start --name april refund.py 300")
 @click.argument("file")
 @click.argument("arguments", nargs=-1)
-@click.option("--name", default="", help="The name of this start. Repeating the same start changes nothing.")
+@click.option("--name", default="", help="The instance name. With it, repeating the command is harmless.")
 @source_options
 @client_options
 @json_option
@@ -114,11 +114,11 @@ def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> 
 
     Each of the ARGUMENTS is parsed as JSON if possible, and is otherwise passed as text.
     """
-    source, options = _source(file), {key: given.pop(key) for key in _CONNECTION}
+    source, options = _read_source(file), {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
     async def call(client: ClusterClient) -> str:
         spec = await source_spec(client, given)
-        return await client.functions.start(source, *map(_value, arguments), name=name, **spec)
+        return await client.functions.start(source, *map(_parse_json_or_text, arguments), name=name, **spec)
 
     started = _with_client(call, options)
     return Outcome([Text(started)], {"name": started})
@@ -129,7 +129,7 @@ def start(*, file: str, arguments: tuple[str, ...], name: str, **given: Any) -> 
 )
 @click.argument("file", metavar="FILE")
 @click.option("--name", default="", help="The name to register; by default the function's own.")
-@click.option("--remove", is_flag=True, help="Remove the registration whose name is given as FILE.")
+@click.option("--remove", is_flag=True, help="Unregister a function; give its name in place of FILE.")
 @source_options
 @client_options
 @json_option
@@ -138,7 +138,7 @@ def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
 
     `ww function start NAME` and programs with the capability `functions` can then start it.
     """
-    options = {key: given.pop(key) for key in _CONNECTION}
+    options = {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
     async def call(client: ClusterClient) -> Outcome:
         if not remove:
@@ -231,11 +231,11 @@ def answer(*, address: str, value: str, **options: Any) -> Outcome:
     VALUE is parsed as JSON if possible, and is otherwise sent as text. To answer a question that is addressed
     to a person, use `ww approve`.
     """
-    _with_client(lambda client: client.functions.answer(address, _value(value)), options)
+    _with_client(lambda client: client.functions.answer(address, _parse_json_or_text(value)), options)
     return Outcome([], {"address": address})
 
 
-class Cancelled(Removal):
+class CancelledFunctions(Removal):
     """The result of `ww function cancel`: the cancelled functions, and the finished or unknown ones."""
 
     KEY = "cancelled"
@@ -247,17 +247,17 @@ class Cancelled(Removal):
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
 @client_options
 @json_option
-def cancel(*, names: tuple[str, ...], **options: Any) -> Cancelled:
+def cancel(*, names: tuple[str, ...], **options: Any) -> CancelledFunctions:
     """Cancel unfinished functions. Each has ten seconds to run its `finally` blocks."""
 
-    async def call(client: ClusterClient) -> Cancelled:
+    async def call(client: ClusterClient) -> CancelledFunctions:
         done = [name for name in dict.fromkeys(names) if await client.functions.cancel(name)]
-        return Cancelled(done, [name for name in names if name not in done])
+        return CancelledFunctions(done, [name for name in names if name not in done])
 
     return _with_client(call, options)
 
 
-class Removed(Removal):
+class RemovedFunctions(Removal):
     """The result of `ww function rm`: the removed functions, and the names that were not found."""
 
     KEY = "removed"
@@ -267,13 +267,13 @@ class Removed(Removal):
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
 @client_options
 @json_option
-def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
+def rm(*, names: tuple[str, ...], **options: Any) -> RemovedFunctions:
     """Stop functions at once, without cleanup, and delete their results."""
 
-    async def call(client: ClusterClient) -> Removed:
+    async def call(client: ClusterClient) -> RemovedFunctions:
         known = {state.name async for state in client.functions.states()}
         found = [name for name in names if name in known]
         await client.functions.remove(*found)
-        return Removed(found, [name for name in names if name not in known])
+        return RemovedFunctions(found, [name for name in names if name not in known])
 
     return _with_client(call, options)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from wetware.work.functions import FunctionState
 
-__all__ = ["FunctionTable", "WrittenSoFar"]
+__all__ = ["FunctionTable", "PartialOutput"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +33,12 @@ class FunctionTable:
     def blocks(self) -> Sequence[Block]:
         """Return the table."""
         rows = [
-            (each.name, each.state, _waits_for(each), "; ".join(each.lines or map(str, [each.reason or ""])))
+            (
+                each.name,
+                each.state,
+                _describe_waits(each),
+                "; ".join(each.lines or map(str, [each.reason or ""])),
+            )
             for each in self.functions
         ]
         return [Table("functions", ("name", "state", "waits for", "at"), rows)]
@@ -52,7 +57,7 @@ class FunctionTable:
 
 
 @dataclass(frozen=True, slots=True)
-class WrittenSoFar:
+class PartialOutput:
     """The output of an unfinished function."""
 
     stdout: str
@@ -73,7 +78,7 @@ class WrittenSoFar:
         return {"stdout": self.stdout, "stderr": self.stderr, "reason": None}
 
 
-def _waits_for(function: FunctionState) -> str:
+def _describe_waits(function: FunctionState) -> str:
     found = [
         f"{to}: {what}" if to else f"an answer to {at}" for at, (to, what) in (function.asks or {}).items()
     ]

@@ -87,7 +87,7 @@ class HttpServer:
     def __init__(self, address: Address, answer: Callable[[Request], Awaitable[Response]]) -> None:
         self._address = address
         self._answer = answer
-        self._connected: set[asyncio.Task[None]] = set()
+        self._connection_tasks: set[asyncio.Task[None]] = set()
         self._server: asyncio.Server | None = None
         self.port = address.port
 
@@ -99,23 +99,23 @@ class HttpServer:
     async def __aexit__(self, *_: object) -> None:
         assert self._server is not None
         self._server.close()
-        for task in self._connected:
+        for task in self._connection_tasks:
             task.cancel()
-        if self._connected:
-            await asyncio.wait(self._connected)
+        if self._connection_tasks:
+            await asyncio.wait(self._connection_tasks)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         assert task is not None
-        self._connected.add(task)
+        self._connection_tasks.add(task)
         try:
-            if len(self._connected) <= MAX_CONNECTIONS:
+            if len(self._connection_tasks) <= MAX_CONNECTIONS:
                 with contextlib.suppress(OSError, TimeoutError, h11.LocalProtocolError):
                     await self._handle_requests(reader, writer)
         except asyncio.CancelledError:  # from `__aexit__`; if it propagated, asyncio would log it
             pass
         finally:
-            self._connected.discard(task)
+            self._connection_tasks.discard(task)
             writer.close()
 
     async def _handle_requests(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["Inspection", "inspect", "inspect_bytes", "requests_of"]
+__all__ = ["Inspection", "group_wasi_imports", "inspect", "inspect_bytes"]
 
 MAX_FILE_BYTES = 1024 * 1024 * 1024
 """The maximum file size. No node accepts a larger program."""
@@ -188,7 +188,7 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
     binary = content
     try:
         if kind is ModuleKind.TEXT:
-            binary = _translate(content)
+            binary = _wat_to_wasm(content)
         if kind_of(binary) is ModuleKind.COMPONENT:
             return _inspect_component(name, content, binary, kind.value)
         info = read_module(binary)
@@ -202,7 +202,7 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
         size=len(content),
         problems=[str(problem) for problem in check_runnable(info, GIVEN)],
         memory=needs.minimum_memory,
-        requests=requests_of(needs.wasi),
+        requests=group_wasi_imports(needs.wasi),
         imports=_other_imports(info),
         exports=[(export.name, f"{export.kind} {export.type or ''}".rstrip()) for export in info.exports],
     )
@@ -243,7 +243,7 @@ def _inspect_bundle(name: str, content: bytes) -> Inspection:
     )
 
 
-def _translate(text: bytes) -> bytes:
+def _wat_to_wasm(text: bytes) -> bytes:
     from wetware.wasm.engine import wat_to_wasm
 
     return wat_to_wasm(text)
@@ -259,7 +259,7 @@ def _other_imports(info: ModuleInfo) -> list[tuple[str, str, str]]:
     ]
 
 
-def requests_of(functions: Sequence[str]) -> dict[str, list[str]]:
+def group_wasi_imports(functions: Sequence[str]) -> dict[str, list[str]]:
     """Group the names of WASI functions by purpose; unknown names are under "unknown"."""
     groups: dict[str, list[str]] = {}
     for function in sorted(functions):

@@ -19,14 +19,14 @@ from wetware.cli.exit_codes import ExitCode
 from wetware.cli.job_items import FORMATS, read_items
 from wetware.cli.joining import client_options, connected
 from wetware.cli.options import DURATION
-from wetware.cli.ps import created
+from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
 from wetware.cli.results import Block, Fields, Silent, Table, Text, counted
-from wetware.cli.work import queue_argument, why_it_waits
+from wetware.cli.work import describe_waiting, queue_argument
 from wetware.cli.work_options import (
     file_option,
-    files_given,
+    read_file_options,
     read_input,
     secret_option,
     source_options,
@@ -43,7 +43,7 @@ __all__ = ["add", "attempt_tables", "cancel", "job", "schedule", "show", "use"]
 
 T = TypeVar("T")
 
-_CONNECTION = ("peers", "ns", "cluster_key", "timeout")
+_CONNECTION_OPTIONS = ("peers", "ns", "cluster_key", "timeout")
 
 
 class _Commands(LazyGroup):
@@ -67,7 +67,9 @@ def job() -> None:
 
 def _with_queue(queue: str, options: Mapping[str, Any], call: Callable[[Jobs], Awaitable[T]]) -> T:
     async def run() -> T:
-        async with connected(reconnect=True, **{name: options[name] for name in _CONNECTION}) as client:
+        async with connected(
+            reconnect=True, **{name: options[name] for name in _CONNECTION_OPTIONS}
+        ) as client:
             return await call(await client.jobs(queue))
 
     return asyncio.run(run())
@@ -101,7 +103,7 @@ def use(*, queue: str, file: str, **given: Any) -> Silent:
     WebAssembly program gets the item as its arguments. Unlike with `ww run`, the default --deadline is 30
     seconds.
     """
-    options = {name: given.pop(name) for name in _CONNECTION}
+    options = {name: given.pop(name) for name in _CONNECTION_OPTIONS}
     spec = {name: given.pop(name) for name in ("max_attempts", "concurrency", "rate", "keep")}
     content = read_input(file)
     program = decoded(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
@@ -115,7 +117,7 @@ def use(*, queue: str, file: str, **given: Any) -> Silent:
 
 
 @dataclass(frozen=True, slots=True)
-class Added(Silent):
+class AddResult(Silent):
     """The result of `ww job add`: how many jobs were added, and how many keys already existed."""
 
     added: int
@@ -143,27 +145,29 @@ class Added(Silent):
     "--format",
     "form",
     type=click.Choice(FORMATS),
-    help="The input format. The default follows the file suffix; for stdin it is lines.",
+    help="The input format; by default inferred from the file suffix, or `lines` for stdin.",
 )
-@click.option("--key", "field", metavar="FIELD", help="The field with each job's key; by default the first.")
+@click.option(
+    "--key", "field", metavar="FIELD", help="The field that holds the job key; by default the first."
+)
 @file_option
 @_priority_option
 @click.option("--delay", type=DURATION, help="How long the jobs wait before they may start.")
 @client_options
 @json_option
-def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> Added:
+def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) -> AddResult:
     """Add one job for each KEY, and one for each item in the --from file.
 
     A job that is given as KEY gets the key as its item.
     """
     if not keys and source is None:
-        raise click.UsageError("give job keys, or a file with --from (- for stdin)")
+        raise click.UsageError("no jobs were given: pass job keys, or a file with --from (- for stdin)")
     items: dict[str, Any] = {key: key for key in keys}
     if source is not None:
         items |= read_items(
             read_input(source), "stdin" if source == "-" else source, given["form"], given["field"]
         )
-    files = dict.fromkeys(items, files_given(given["files"]))
+    files = dict.fromkeys(items, read_file_options(given["files"]))
 
     async def add_all(jobs: Jobs) -> int:
         added = await jobs.add(items, priority=given["priority"], delay=given["delay"] or 0, files=files)
@@ -175,20 +179,26 @@ def add(*, queue: str, keys: tuple[str, ...], source: str | None, **given: Any) 
         return added
 
     added = _with_queue(queue, given, add_all)
-    return Added(added, len(items) - added)
+    return AddResult(added, len(items) - added)
 
 
 def attempt_tables(attempts: Sequence[Attempt]) -> list[Table]:
     """Return a table of the attempts, or no table if there are none."""
     rows = [
-        (str(number), node, created(start), format_duration(max(end - start, 0)) if end else "", error)
+        (
+            str(number),
+            node,
+            format_timestamp(start),
+            format_duration(max(end - start, 0)) if end else "",
+            error,
+        )
         for number, node, start, end, error in attempts
     ]
     return [Table("attempts", ("attempt", "node", "started", "duration", "error"), rows)] if rows else []
 
 
 @dataclass(frozen=True, slots=True)
-class Shown(Silent):
+class JobDetails(Silent):
     """A job's state and attempts, and its result if it has one."""
 
     state: JobState
@@ -198,7 +208,7 @@ class Shown(Silent):
     def blocks(self) -> Sequence[Block]:
         """Return the fields, and a table of the attempts."""
         state, result = self.state, self.result
-        rows = [("key", state.key), ("state", state.state), ("waiting", why_it_waits(state))]
+        rows = [("key", state.key), ("state", state.state), ("waiting", describe_waiting(state))]
         if result is not None:
             files = "\n".join(f"{name} ({format_size(len(data))})" for name, data in result.files.items())
             rows += [("end", str(result.reason)), ("value", result.value_repr or repr(result.value))]
@@ -226,24 +236,24 @@ class Shown(Silent):
 @click.option("--save", type=click.Path(path_type=Path), help="Write the result's files to this directory.")
 @client_options
 @json_option
-def show(*, queue: str, key: str, save: Path | None, **options: Any) -> Shown:
+def show(*, queue: str, key: str, save: Path | None, **options: Any) -> JobDetails:
     """Show the state, attempts, value and files of job KEY. For a waiting job, also show the reason."""
 
-    async def read(jobs: Jobs) -> Shown:
+    async def read(jobs: Jobs) -> JobDetails:
         if (state := await jobs.state(key)) is None:
             hint = f"`ww job ls {queue}` lists its jobs"
             raise CommandError(f"{queue} has no job {key!r}", exit_code=ExitCode.NOT_FOUND, hint=hint)
-        return Shown(state, await jobs.result(key))
+        return JobDetails(state, await jobs.result(key))
 
     shown = _with_queue(queue, options, read)
     if save is not None:
         if shown.result is None:
             raise CommandError(f"the job {key!r} is {shown.state.state}, and has no files yet")
-        _save(shown.result.files, save)
+        _save_files(shown.result.files, save)
     return shown
 
 
-def _save(files: Mapping[str, bytes], directory: Path) -> None:
+def _save_files(files: Mapping[str, bytes], directory: Path) -> None:
     for name, content in files.items():
         path = directory / name
         if not path.resolve().is_relative_to(directory.resolve()):  # the name comes from untrusted code
@@ -255,7 +265,7 @@ def _save(files: Mapping[str, bytes], directory: Path) -> None:
             raise LocalError(f"cannot write {path}: {error.strerror}") from None
 
 
-class Cancelled(Removal):
+class CancelledJobs(Removal):
     """The result of `ww job cancel`: the cancelled jobs, and the keys that had no unfinished job."""
 
     KEY = "cancelled"
@@ -266,12 +276,12 @@ class Cancelled(Removal):
 @click.argument("keys", metavar="KEY...", nargs=-1, required=True)
 @client_options
 @json_option
-def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
+def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJobs:
     """Cancel unfinished jobs. A cancelled job counts as failed, so `ww job retry` can run it again."""
 
-    async def cancel_all(jobs: Jobs) -> Cancelled:
+    async def cancel_all(jobs: Jobs) -> CancelledJobs:
         cancelled = [key for key in keys if await jobs.cancel(key)]
-        return Cancelled(cancelled, [key for key in keys if key not in cancelled])
+        return CancelledJobs(cancelled, [key for key in keys if key not in cancelled])
 
     return _with_queue(queue, options, cancel_all)
 
@@ -285,7 +295,7 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> Cancelled:
 @click.option("--every", type=DURATION, help="The interval between two jobs.")
 @click.option("--cron", default="", help="A cron expression such as '0 3 * * mon-fri', or @daily.")
 @click.option("--zone", default="UTC", show_default=True, help="The time zone of the cron expression.")
-@click.option("--skip-if-running", is_flag=True, help="Add no job while the previous one has not ended.")
+@click.option("--skip-if-running", is_flag=True, help="Skip a run while the previous job is unfinished.")
 @_priority_option
 @click.option("--remove", is_flag=True, help="Remove the schedule.")
 @client_options
@@ -296,7 +306,7 @@ def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: A
     `ww job ls QUEUE` lists the schedules of a queue.
     """
     if [given["every"] is not None, bool(given["cron"]), remove].count(True) != 1:
-        raise click.UsageError("give one of --every, --cron and --remove")
+        raise click.UsageError("specify exactly one of --every, --cron and --remove")
 
     async def change(jobs: Jobs) -> None:
         if not remove:

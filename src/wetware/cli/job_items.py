@@ -35,33 +35,33 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
     lines = [(number, line.strip()) for number, line in enumerate(text.split("\n"), 1) if line.strip()]
     rows: Any = [line for _, line in lines]
     if form == "json":
-        rows = _json(text, name)
+        rows = _parse_json(text, name)
         if isinstance(rows, dict):
             return rows
         if not isinstance(rows, list):
             raise LocalError(f"{name} must hold a JSON list of items, or an object of items by key")
     elif form == "jsonl":
-        rows = [_json(line, f"line {number} of {name}") for number, line in lines]
+        rows = [_parse_json(line, f"line {number} of {name}") for number, line in lines]
     elif form == "csv" and lines:
-        rows = _csv(text.lstrip("\n"), name)
+        rows = _parse_csv(text.lstrip("\n"), name)
     items: dict[str, Any] = {}
     for number, row in enumerate(rows, 1):
         found = row.get(key or next(iter(row), "")) if isinstance(row, dict) else row
         if not isinstance(found, str | int) or found == "":
-            raise LocalError(f"item {number} of {name} has no key: name a field that has one with --key")
+            raise LocalError(f"item {number} of {name} has no key: select the key field with --key")
         if items.setdefault(str(found), row) != row:
             raise LocalError(f"different items of {name} have the key {found!r}: choose a field with --key")
     return items
 
 
-def _json(text: str, name: str) -> Any:
+def _parse_json(text: str, name: str) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as error:
         raise LocalError(f"{name} is not valid JSON: {error}") from None
 
 
-def _csv(text: str, name: str) -> list[dict[str, str]]:
+def _parse_csv(text: str, name: str) -> list[dict[str, str]]:
     first, _, rest = text.partition("\n")
     if declared := re.fullmatch(r'"?sep=(.)"?', first, re.IGNORECASE):  # Excel's hint
         delimiter, text = declared[1], f"\n{rest}"

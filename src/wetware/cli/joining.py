@@ -22,8 +22,8 @@ __all__ = [
     "client_options",
     "cluster_key_option",
     "connected",
+    "find_cluster_key_file",
     "ns_option",
-    "ring_path",
 ]
 
 F = TypeVar("F", bound="Callable[..., Any]")
@@ -88,7 +88,7 @@ def client_options(command: F) -> F:
     return command
 
 
-def ring_path(given: Path | None) -> Path | None:
+def find_cluster_key_file(given: Path | None) -> Path | None:
     """Return the cluster key file: the given path, else the one in the data directory, else None."""
     from wetware.cluster.keys.key_paths import cluster_key_path
 
@@ -108,7 +108,7 @@ def connected(
     from wetware.cluster.keys.key_paths import load_ring
     from wetware.cluster_client import connect
 
-    path = ring_path(cluster_key) if peers else None
+    path = find_cluster_key_file(cluster_key) if peers else None
     return connect(
         peers, ns=ns, ring=None if path is None else load_ring(path), timeout=timeout, reconnect=reconnect
     )

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.wasm.loading.cid import Cid
 
-__all__ = ["cid_of", "fetch", "find_holder"]
+__all__ = ["cid_of", "fetch", "find_cache_with_program"]
 
 _MIN_CID_LENGTH = 60
 """The minimum length of a program's CID. Shorter arguments are treated as file names."""
@@ -40,7 +40,7 @@ def cid_of(file: str) -> Cid | None:
         ) from None
 
 
-async def find_holder(cluster: Fleet, cid: Cid) -> BytecodeCache:
+async def find_cache_with_program(cluster: Fleet, cid: Cid) -> BytecodeCache:
     """Return the bytecode cache of a node that has this program.
 
     Raises:
@@ -77,7 +77,7 @@ async def fetch(cid: Cid) -> bytes:
 
     try:
         async with fleet(**_client_options_from_environment()) as cluster:
-            return await Fetcher().fetch(cid, await find_holder(cluster, cid))
+            return await Fetcher().fetch(cid, await find_cache_with_program(cluster, cid))
     except UnreachableError as problem:
         raise CommandError(
             f"there is no file {cid}, and no node could be reached to look it up as a CID: {problem}",

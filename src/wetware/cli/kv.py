@@ -26,7 +26,20 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
     from wetware.kv import Committed, Event, Item, Store
 
-__all__ = ["Done", "Items", "Recovered", "Value", "get", "kv", "ls", "put", "recover", "rm", "txn", "watch"]
+__all__ = [
+    "Items",
+    "RecoveryResult",
+    "TransactionResult",
+    "Value",
+    "get",
+    "kv",
+    "ls",
+    "put",
+    "recover",
+    "rm",
+    "txn",
+    "watch",
+]
 
 _MAX_VERSION = (1 << 63) - 1
 
@@ -63,7 +76,7 @@ async def _store(options: dict[str, Any]) -> AsyncIterator[Store]:
         yield store_of(client.session)
 
 
-def _text(key: str) -> str:
+def _validate_key(key: str) -> str:
     try:
         key.encode()
     except UnicodeEncodeError:
@@ -71,7 +84,7 @@ def _text(key: str) -> str:
     return key
 
 
-def _value(content: bytes) -> dict[str, object]:
+def _value_fields(content: bytes) -> dict[str, object]:
     """Convert a value to JSON fields: `value` for UTF-8 text, otherwise `base64`."""
     try:
         return {"value": content.decode()}
@@ -97,11 +110,11 @@ class Value:
 
     def to_json(self) -> dict[str, object]:
         """Return the key, its value and its version."""
-        return {"key": self.item.key, **_value(self.item.value), "version": self.item.version}
+        return {"key": self.item.key, **_value_fields(self.item.value), "version": self.item.version}
 
 
 @click.command(short_help="Print the value of a key.", epilog="Example: ww kv get colour")
-@click.argument("key", type=_text)
+@click.argument("key", type=_validate_key)
 @click.option("--raw", is_flag=True, help="Write only the bytes of the value, without a newline.")
 @client_options
 @json_option
@@ -123,7 +136,7 @@ def get(*, key: str, raw: bool, **options: Any) -> Value | Silent:
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
+class TransactionResult:
     """The outcome of a transaction."""
 
     committed: Committed
@@ -146,16 +159,16 @@ class Done:
         return {"done": self.committed.done, "version": self.committed.revision, "found": found}
 
 
-def _commit(options: dict[str, Any], **what: Any) -> Done:
+def _commit(options: dict[str, Any], **what: Any) -> TransactionResult:
     async def commit() -> Committed:
         async with _store(options) as store:
             return await store.commit(**what)
 
-    return Done(asyncio.run(commit()))
+    return TransactionResult(asyncio.run(commit()))
 
 
 @click.command(short_help="Write the value of a key.", epilog="Example: ww kv put colour blue")
-@click.argument("key", type=_text)
+@click.argument("key", type=_validate_key)
 @click.argument("value")
 @click.option(
     "--version",
@@ -166,7 +179,7 @@ def _commit(options: dict[str, Any], **what: Any) -> Done:
 )
 @client_options
 @json_option
-def put(*, key: str, value: str, expected: int | None, **options: Any) -> Done:
+def put(*, key: str, value: str, expected: int | None, **options: Any) -> TransactionResult:
     """Set KEY to VALUE, and print the new version. With - as VALUE, read it from stdin.
 
     With --version, exits with 1 and writes nothing if KEY has another version. Put -- before a VALUE that
@@ -176,17 +189,17 @@ def put(*, key: str, value: str, expected: int | None, **options: Any) -> Done:
     return _commit(options, put={key: content}, expect=None if expected is None else {key: expected})
 
 
-class Deleted(Removal):
+class DeletedKeys(Removal):
     """The result of `ww kv rm`: the deleted keys, and the keys that were not found."""
 
     KEY = "deleted"
 
 
 @click.command(short_help="Delete keys.", epilog="Example: ww kv rm colour")
-@click.argument("keys", metavar="KEY...", nargs=-1, required=True, type=_text)
+@click.argument("keys", metavar="KEY...", nargs=-1, required=True, type=_validate_key)
 @client_options
 @json_option
-def rm(*, keys: tuple[str, ...], **options: Any) -> Deleted:
+def rm(*, keys: tuple[str, ...], **options: Any) -> DeletedKeys:
     """Delete keys atomically.
 
     Exits with 127 if one of them does not exist; the others are still deleted.
@@ -199,7 +212,7 @@ def rm(*, keys: tuple[str, ...], **options: Any) -> Deleted:
             return found
 
     found = dict(zip(keys, asyncio.run(delete()), strict=True))
-    return Deleted([key for key in found if found[key]], [key for key in found if not found[key]])
+    return DeletedKeys([key for key in found if found[key]], [key for key in found if not found[key]])
 
 
 @dataclass(frozen=True, slots=True)
@@ -221,7 +234,7 @@ class Items:
     def to_json(self) -> dict[str, object]:
         """Return the items with their values."""
         return {
-            "items": [{"key": it.key, **_value(it.value), "version": it.version} for it in self.items],
+            "items": [{"key": it.key, **_value_fields(it.value), "version": it.version} for it in self.items],
         }
 
 
@@ -236,7 +249,7 @@ def _preview(value: bytes, width: int = 60) -> str:
 
 
 @click.command(short_help="List keys.", epilog="Example: ww kv ls config/")
-@click.argument("prefix", default="", type=_text)
+@click.argument("prefix", default="", type=_validate_key)
 @client_options
 @json_option
 def ls(*, prefix: str, **options: Any) -> Items:
@@ -250,7 +263,7 @@ def ls(*, prefix: str, **options: Any) -> Items:
 
 
 @click.command(short_help="Show the changes of keys as they happen.", epilog="Example: ww kv watch config/")
-@click.argument("prefix", default="", type=_text)
+@click.argument("prefix", default="", type=_validate_key)
 @click.option(
     "--since", type=click.IntRange(0, _MAX_VERSION), metavar="VERSION", help="Start after this version."
 )
@@ -270,7 +283,7 @@ def watch(
 
     def line(event: Event) -> str:
         if as_json:
-            fields = {"deleted": True} if event.value is None else _value(event.value)
+            fields = {"deleted": True} if event.value is None else _value_fields(event.value)
             return json.dumps({"version": event.version, "key": event.key, **fields}, ensure_ascii=False)
         if event.value is None:
             return f"{event.version}  - {event.key}"
@@ -304,7 +317,7 @@ def watch(
 
 
 @dataclass(frozen=True, slots=True)
-class Recovered:
+class RecoveryResult:
     """The result of `ww kv recover`."""
 
     store: str
@@ -330,7 +343,7 @@ class Recovered:
 )
 @client_options
 @json_option
-def recover(**options: Any) -> Recovered:
+def recover(**options: Any) -> RecoveryResult:
     """Start a new store from the newest reachable replica, after the quorum is lost for good.
 
     The last writes may be missing. If nodes of the old store come back, they set their data aside and join
@@ -341,18 +354,20 @@ def recover(**options: Any) -> Recovered:
         async with _store(options) as store:
             return (await store.capability.recover()).store
 
-    return Recovered(asyncio.run(request()))
+    return RecoveryResult(asyncio.run(request()))
 
 
-def _pairs(texts: Sequence[str], what: str) -> dict[str, str]:
+def _parse_pairs(texts: Sequence[str], what: str) -> dict[str, str]:
     found = {}
     for text in texts:
         key, equals, value = text.partition("=")
         if not key or not equals:
             raise click.UsageError(f"{text!r} is not of the form KEY={what}")
         if key in found:
-            raise click.UsageError(f"the key {key!r} is given twice: a transaction names each key once")
-        found[_text(key)] = value
+            raise click.UsageError(
+                f"the key {key!r} is given twice: a transaction may use each key only once"
+            )
+        found[_validate_key(key)] = value
     return found
 
 
@@ -364,20 +379,22 @@ def _pairs(texts: Sequence[str], what: str) -> dict[str, str]:
     "--expect", multiple=True, metavar="KEY=VERSION", help="Require this version; 0 for a missing key."
 )
 @click.option("--put", multiple=True, metavar="KEY=VALUE", help="Write VALUE under KEY.")
-@click.option("--rm", multiple=True, metavar="KEY", type=_text, help="Delete KEY.")
+@click.option("--rm", multiple=True, metavar="KEY", type=_validate_key, help="Delete KEY.")
 @client_options
 @json_option
-def txn(*, expect: tuple[str, ...], put: tuple[str, ...], rm: tuple[str, ...], **options: Any) -> Done:
+def txn(
+    *, expect: tuple[str, ...], put: tuple[str, ...], rm: tuple[str, ...], **options: Any
+) -> TransactionResult:
     """Write and delete keys atomically, and print the new version. All options are repeatable.
 
     Exits with 1 and writes nothing if a key does not have its expected version.
     """
     if not (expect or put or rm):
         raise click.UsageError("the transaction is empty: pass --put, --rm or --expect (stdin is not read)")
-    versions = _pairs(expect, "VERSION")
+    versions = _parse_pairs(expect, "VERSION")
     try:
         expected = {key: click.IntRange(0, _MAX_VERSION)(version) for key, version in versions.items()}
     except click.BadParameter:
         raise click.UsageError("invalid VERSION in --expect: use a number from `ww kv ls`, or 0") from None
-    values = {key: os.fsencode(value) for key, value in _pairs(put, "VALUE").items()}
+    values = {key: os.fsencode(value) for key, value in _parse_pairs(put, "VALUE").items()}
     return _commit(options, expect=expected, put=values, delete=rm)

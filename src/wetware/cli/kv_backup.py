@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 
     from wetware.kv.backup.file import Summary
 
-__all__ = ["Transferred", "backup", "restore"]
+__all__ = ["BackupResult", "backup", "restore"]
 
 
 @dataclass(frozen=True, slots=True)
-class Transferred:
+class BackupResult:
     """A backup that was written or restored. `version` is the store's version at the end."""
 
     action: str
@@ -74,10 +74,10 @@ def _progress(action: str) -> Iterator[Callable[[str, int, int], None]]:
     short_help="Save the store and its blobs to a file.", epilog="Example: ww kv backup store.backup"
 )
 @click.argument("file", type=click.Path(dir_okay=False, allow_dash=True, path_type=Path))
-@click.option("--allow-missing-blobs", is_flag=True, help="Succeed even if no node has some named blobs.")
+@click.option("--allow-missing-blobs", is_flag=True, help="Succeed even if referenced blobs are missing.")
 @client_options
 @json_option
-def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transferred:
+def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupResult:
     """Write a consistent copy of the running store, including the blobs that it references, to FILE.
 
     An existing FILE is replaced once the new backup is complete. If FILE is -, the backup goes to stdout.
@@ -87,7 +87,9 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transfer
 
     to_stdout = str(file) == "-"
     if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON)):
-        raise click.UsageError("with - as FILE, redirect stdout to a file or a pipe, and omit --json")
+        raise click.UsageError(
+            "cannot write the backup to a terminal or with --json: redirect stdout to a file or a pipe, and omit --json"
+        )
 
     async def run() -> Summary:
         async with connected(**options) as client:
@@ -102,7 +104,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transfer
             with target.open("rb") as written:
                 while chunk := written.read(1 << 20):
                     put(sys.stdout.buffer, chunk)
-    return Transferred("wrote", file, summary, summary.revision, stream="stderr" if to_stdout else "stdout")
+    return BackupResult("wrote", file, summary, summary.revision, stream="stderr" if to_stdout else "stdout")
 
 
 @click.command(short_help="Start a new store from a backup.", epilog="Example: ww kv restore store.backup")
@@ -111,11 +113,11 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> Transfer
     "--skip-versions",
     type=click.IntRange(1, 1 << 52),
     metavar="N",
-    help="An upper bound on the old store's writes after the backup; by default a billion.",
+    help="Skip N versions, to exceed any that the old store issued after the backup; by default a billion.",
 )
 @client_options
 @json_option
-def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transferred:
+def restore(*, file: Path, skip_versions: int | None, **options: Any) -> BackupResult:
     """Restore FILE into the cluster's store, which must be empty. Works with the embedded store and etcd.
 
     Keys keep their versions, and later writes get higher versions and fencing tokens. If FILE is -, the
@@ -133,4 +135,4 @@ def restore(*, file: Path, skip_versions: int | None, **options: Any) -> Transfe
 
     source = Path("/dev/stdin") if str(file) == "-" else file
     with _progress("restoring") as report, open_backup(source, report) as reader:
-        return Transferred("restored", file, reader.summary, asyncio.run(run()), warnings)
+        return BackupResult("restored", file, reader.summary, asyncio.run(run()), warnings)

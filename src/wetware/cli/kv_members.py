@@ -45,7 +45,7 @@ class Status:
         if self.store == "etcd":
             members = [(row["name"], row["role"], "yes" if row["reachable"] else "no") for row in self.nodes]
             return [Table("the store is in etcd", ("member", "role", "reachable"), members), *warnings]
-        rows = [_cells(row) for row in self.nodes]
+        rows = [_table_cells(row) for row in self.nodes]
         voters = [row["reachable"] for row in self.nodes if row["role"] in ("leader", "voter")]
         if not all(voters):
             warnings.append(Text(f"warning: only {sum(voters)} of {len(voters)} voters are reachable"))
@@ -58,7 +58,7 @@ class Status:
         return {"store": self.store, "nodes": list(self.nodes), "problems": list(self.problems)}
 
 
-def _cells(row: dict[str, Any]) -> tuple[str, ...]:
+def _table_cells(row: dict[str, Any]) -> tuple[str, ...]:
     identity = (row["name"] or row["peer"] or "-", row["member"] or "-", row["role"])
     if not row["reachable"]:
         return (*identity, "no", "-", "-", "-", "-")
@@ -96,7 +96,7 @@ def status(**options: Any) -> Status:
     return asyncio.run(request())
 
 
-def _member(name: str, nodes: Sequence[dict[str, Any]]) -> int:
+def _find_member_id(name: str, nodes: Sequence[dict[str, Any]]) -> int:
     from wetware.cli.nodes import COMMON
 
     members = [row for row in nodes if row["role"] in ("leader", "voter", "learner")]
@@ -128,7 +128,7 @@ def remove(*, node: str, **options: Any) -> Silent:
             store = store_of(client.session)
             found = await read_status(store)
             # For etcd, the node responds with the right advice.
-            member = 0 if found.store == "etcd" else _member(node, found.nodes)
+            member = 0 if found.store == "etcd" else _find_member_id(node, found.nodes)
             await store.capability.remove_member(member=member)
 
     asyncio.run(request())

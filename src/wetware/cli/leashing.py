@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["described", "leash_option", "on_leash"]
+__all__ = ["apply_leash_file", "describe_objects", "leash_option"]
 
 RULES: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
 
@@ -47,7 +47,7 @@ leash_option = click.option(
 )
 
 
-def on_leash(
+def apply_leash_file(
     http: Http | None, tcp: Tcp | None, rules: Path | None
 ) -> tuple[Any, Any, dict[str, tuple[Leash, object]]]:
     """Apply a leash file. Return the HTTP grant, the TCP grant, and (leash, object) pairs by name.
@@ -114,7 +114,7 @@ def _import_file(path: Path) -> ModuleType:
     return module
 
 
-def described(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
+def describe_objects(objects: Mapping[str, tuple[Leash, object]]) -> list[str]:
     """Describe the call signatures of the granted objects, as text for a language model."""
     from wetware.spawn.host_objects import exported
 
@@ -146,7 +146,7 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
     if not (only is None or (isinstance(only, list) and all(isinstance(name, str) for name in only))):
         raise click.UsageError(f"{where}: only must be a list of names")
     if not isinstance(record, str | None):
-        raise click.UsageError(f"{where}: record must be a file name")
+        raise click.UsageError(f"{where}: `record` must be a file name")
     given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}
     try:
         recorder = None if record is None else _recorder(record, folder)

@@ -12,9 +12,9 @@ from wetware.errors import LimitError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["INSPECT", "loading"]
+__all__ = ["INSPECT_HINT", "loading"]
 
-INSPECT: Final = "`ww inspect` shows what the file is"
+INSPECT_HINT: Final = "`ww inspect` shows what the file is"
 
 
 @contextlib.contextmanager

@@ -14,7 +14,7 @@ from wetware.cli.control import TARGET
 from wetware.cli.joining import client_options
 from wetware.cli.node_logs import find_log, show_file
 from wetware.cli.results import Silent
-from wetware.cli.streams import filtered, put
+from wetware.cli.streams import escape_filter_for, put
 
 if TYPE_CHECKING:
     from wetware.cli.nodes import Target
@@ -24,7 +24,7 @@ __all__ = ["logs"]
 
 
 @dataclass(frozen=True, slots=True)
-class Shown(Silent):
+class LogsResult(Silent):
     """An empty result: the output was already written."""
 
     stream: Literal["stdout", "stderr"] = "stderr"
@@ -47,7 +47,7 @@ class Shown(Silent):
 @click.pass_context
 def logs(
     ctx: click.Context, /, *, target: str, node: bool, follow: bool, raw_output: bool, **options: Any
-) -> Shown:
+) -> LogsResult:
     """Show the last megabyte of a detached process's stdout and of its stderr.
 
     The node retains the output while the process runs, and for a while afterwards. Reading does not consume
@@ -55,17 +55,17 @@ def logs(
     """
     if node:
         show_file(find_log(target), follow=follow, raw=raw_output)
-        return Shown()
+        return LogsResult()
     meant: Target = TARGET.convert(target, None, ctx)
     from wetware.cli.fleet import fleet
 
-    async def show() -> Shown:
+    async def show() -> LogsResult:
         async with fleet(**options) as cluster:
             process = await cluster.named(meant)
             async with asyncio.TaskGroup() as tasks:
                 for stderr in (False, True):
                     tasks.create_task(_show(process, stderr=stderr, follow=follow, raw=raw_output))
-        return Shown()
+        return LogsResult()
 
     try:
         return asyncio.run(show())
@@ -75,7 +75,7 @@ def logs(
 
 async def _show(process: NamedProcess, *, stderr: bool, follow: bool, raw: bool) -> None:
     stream = (sys.stderr if stderr else sys.stdout).buffer
-    clean = None if raw else filtered(stream)
+    clean = None if raw else escape_filter_for(stream)
     at = 0
     while True:
         start, content, ended = await process.log(stderr=stderr, offset=at, wait=follow)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-__all__ = ["LoopErrors", "raise_open_files"]
+__all__ = ["LoopErrorHandler", "raise_open_files"]
 
 REPEAT_INTERVAL_SECONDS: Final = 60.0
 
@@ -37,7 +37,7 @@ def raise_open_files() -> int:
     return hard
 
 
-class LoopErrors:
+class LoopErrorHandler:
     """The exception handler for a node's event loop.
 
     Args:
@@ -49,7 +49,7 @@ class LoopErrors:
     def __init__(
         self, say: Callable[[str], object], open_files: int, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self._say = say
+        self._log = say
         self._open_files = open_files
         self._clock = clock
         self._last_printed: dict[str, float] = {}
@@ -71,4 +71,4 @@ class LoopErrors:
         now = self._clock()
         if now - self._last_printed.get(message, float("-inf")) >= REPEAT_INTERVAL_SECONDS:
             self._last_printed[message] = now
-            self._say(message)
+            self._log(message)

@@ -11,7 +11,7 @@ import click
 from wetware.cli.app import json_option
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
-from wetware.cli.nodes import NodeRow, fits, parse_condition, short_names, where_option
+from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition, short_names, where_option
 from wetware.cli.results import Block, Shortened, Table
 
 if TYPE_CHECKING:
@@ -67,9 +67,9 @@ def ls(
     The version "older" means that the node is too old to report its version.
     """
     wanted = [parse_condition(text) for text in where]
-    rows = asyncio.run(_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
+    rows = asyncio.run(_fetch_nodes(peers=peers, ns=ns, cluster_key=cluster_key, timeout=timeout))
     _warn_of_two_stores(rows)
-    return Nodes([row for row in rows if fits(row, wanted)], short_names(rows))
+    return Nodes([row for row in rows if matches_conditions(row, wanted)], short_names(rows))
 
 
 def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
@@ -87,6 +87,6 @@ def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
         pass  # a cluster without a store is normal
 
 
-async def _nodes(**options: Any) -> list[NodeRow]:
+async def _fetch_nodes(**options: Any) -> list[NodeRow]:
     async with connected(reconnect=True, **options) as client:
         return [NodeRow.of(record) for record in await client.nodes()]

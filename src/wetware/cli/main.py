@@ -41,10 +41,10 @@ def main(arguments: list[str] | None = None) -> None:
     try:
         prepare_streams()
         fix_umask()
-        from wetware.cli.plain_run import run_plainly
+        from wetware.cli.plain_run import run_fast_path
 
         given = sys.argv[1:] if arguments is None else arguments
-        code = run_plainly(given)
+        code = run_fast_path(given)
         if code is None:
             from wetware.cli.app import run_command_line
 

@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from wetware.base.installing import install_command
-from wetware.cli.leashing import described, leash_option, on_leash
-from wetware.cli.network import network_given, network_options
+from wetware.cli.leashing import apply_leash_file, describe_objects, leash_option
+from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import Grant, dir_option, limit_options, limits_of
 from wetware.cli.results import Silent
 from wetware.errors import LocalError
@@ -33,7 +33,7 @@ def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **optio
     os.environ["WW_HINTS_FOR"] = "agent"
     # The model needs only the host names, not the addresses that they map to.
     network = [place.partition("=")[0] for place in (*options["http"], *options["connect"])]
-    http, tcp, objects = on_leash(*network_given(options), options.pop("rules"))
+    http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
     try:
         from wetware.cli.mcp_server import server
     except ModuleNotFoundError as error:
@@ -52,7 +52,7 @@ def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **optio
             given: Any = {"packages": package, "dirs": dirs, "limits": limits, "http": http, "tcp": tcp}
             if objects:
                 given["capabilities"] = {name: leash for name, (leash, _) in objects.items()}
-            await server(node, network, described(objects), keep=keep, **given).run_stdio_async()
+            await server(node, network, describe_objects(objects), keep=keep, **given).run_stdio_async()
 
     asyncio.run(serve())
     return Silent()

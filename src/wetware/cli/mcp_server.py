@@ -52,7 +52,7 @@ IDLE_TIMEOUT_SECONDS: Final = 1800.0
 _MAX_CLOSED_SESSIONS: Final = 1000
 """The maximum number of closed sessions to remember."""
 
-_AFTER_END: Final = "the next one starts without its variables and files"
+_SESSION_RESET_NOTICE: Final = "the next one starts without its variables and files"
 _TOOL_DESCRIPTION: Final = """Run Python code. Returns its output, its last expression's value and new files.
 
 Args:
@@ -82,12 +82,14 @@ class _Sessions:
         self._keep = keep
         self._interpreters: OrderedDict[str, Interpreter] = OrderedDict()
         self._close_reasons: OrderedDict[str, str] = OrderedDict()  # why a session closed, until reported
-        self._starting = asyncio.Lock()
+        self._start_lock = asyncio.Lock()
         self._running: set[asyncio.Task[Result]] = set()
 
     async def of(self, name: str) -> tuple[Interpreter, str]:
         """Return a session's interpreter, and the reason why its previous interpreter was closed, if any."""
-        async with self._starting:  # without the lock, two calls with a new name would start two interpreters
+        async with (
+            self._start_lock
+        ):  # without the lock, two calls with a new name would start two interpreters
             return await uninterrupted(self._get_or_start(name))
 
     async def run(self, python: Interpreter, source: str, **inputs: Any) -> Result:
@@ -151,7 +153,7 @@ def server(
     model. With `keep`, sessions outlive the server.
     """
     sessions = _Sessions(node, spec, keep=keep)
-    after = "the next one resumes from the last saved state" if keep else _AFTER_END
+    after = "the next one resumes from the last saved state" if keep else _SESSION_RESET_NOTICE
     granted = _describe_grants(network, functions, spec)
 
     @asynccontextmanager

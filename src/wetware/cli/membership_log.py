@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster_node import Cluster
 
-__all__ = ["tell"]
+__all__ = ["log_membership_events"]
 
 _RESTART_WARNING_COUNT = 3
 """The number of quick restarts after which one warning is logged instead of each restart."""
@@ -28,7 +28,7 @@ _LEAVE_MESSAGES = {
 }
 
 
-async def tell(
+async def log_membership_events(
     say: Callable[..., None], cluster: Cluster, clock: Callable[[], float] = time.monotonic
 ) -> None:
     """Log membership events until the cluster is closed.
@@ -39,7 +39,7 @@ async def tell(
         clock: returns the time in seconds.
     """
     known: dict[PeerId, tuple[str, tuple[str, ...]]] = {}
-    restarts = _Restarts()
+    restarts = _RestartCounter()
 
     def joined(peer: PeerId) -> None:
         known[peer] = host, _ = _host_and_meta(cluster, peer)
@@ -76,7 +76,7 @@ async def tell(
                 say("superseded", "the clock was ahead when a node last ran with this key", epoch=epoch)
 
 
-class _Restarts:
+class _RestartCounter:
     """Counts each node's quick restarts."""
 
     def __init__(self) -> None:

@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from wetware.services.http.capability import Http
     from wetware.services.tcp.capability import Tcp
 
-__all__ = ["headers_by_host", "network_given", "network_options"]
+__all__ = ["headers_by_host", "network_options", "pop_network_options"]
 
 F = TypeVar("F", bound="Callable[..., Any]")
 
-_NAMES = ("http", "http_method", "http_secret", "http_size", "http_time", "connect")
+_OPTION_NAMES = ("http", "http_method", "http_secret", "http_size", "http_time", "connect")
 _OPTIONS = (
     click.option(
         "--http",
@@ -49,19 +49,19 @@ _OPTIONS = (
 
 
 def network_options(command: F) -> F:
-    """Add the network options to a command; `network_given` reads them."""
+    """Add the network options to a command; `pop_network_options` reads them."""
     for option in reversed(_OPTIONS):
         command = option(command)
     return command
 
 
-def network_given(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
+def pop_network_options(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
     """Remove the network options from `options`, and return the grants that they describe.
 
     Raises:
         click.UsageError: a value is invalid, or an `--http-…` option is given without `--http`.
     """
-    http, methods, secrets, size, seconds, connect = (options.pop(name) for name in _NAMES)
+    http, methods, secrets, size, seconds, connect = (options.pop(name) for name in _OPTION_NAMES)
     if not http and (methods or secrets or size is not None or seconds is not None):
         raise click.UsageError("the --http-… options require --http HOST")
     if not http and not connect:
@@ -76,7 +76,7 @@ def network_given(options: dict[str, Any]) -> tuple[Http | None, Tcp | None]:
     if seconds is not None:
         more["seconds"] = seconds
     try:
-        requests = Http(*http, secrets=_secrets(secrets), **more) if http else None
+        requests = Http(*http, secrets=_read_secret_headers(secrets), **more) if http else None
         return requests, Tcp(*connect) if connect else None
     except LocalError as problem:
         raise click.UsageError(str(problem)) from None
@@ -94,7 +94,7 @@ def headers_by_host(given: Sequence[str], called: str) -> dict[str, dict[str, st
     return hosts
 
 
-def _secrets(given: Sequence[str]) -> dict[str, dict[str, str]]:
+def _read_secret_headers(given: Sequence[str]) -> dict[str, dict[str, str]]:
     """Parse `HEADER=VARIABLE@HOST` values, and read each secret from its environment variable.
 
     Secrets are not passed as arguments, because other users can read command lines.

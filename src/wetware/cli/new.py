@@ -14,12 +14,12 @@ import wetware
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.results import Block, Table, Text
-from wetware.cli.toolchains import find_go, go_missing
+from wetware.cli.toolchains import find_go, go_install_hint
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["NewProject", "files_of", "go_sdk", "new"]
+__all__ = ["NewProject", "go_sdk", "new", "project_files"]
 
 _TEMPLATES: Final = Path(__file__).parent / "templates"
 _TEMPLATE_SUFFIX: Final = ".txt"  # keeps tools from treating the templates as wetware's sources
@@ -80,7 +80,7 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
     """
     folder = Path(directory)
     name = project_name(folder)
-    files = files_of(language, name, folder.resolve().name)
+    files = project_files(language, name, folder.resolve().name)
     _write(folder, files)
     built = shlex.quote(folder.resolve().name)  # as `ww build` names it
     steps = [] if directory == "." else [(f"cd {shlex.quote(directory)}", "go there")]
@@ -99,12 +99,12 @@ def new(*, language: Literal["python", "go", "c", "rust"], directory: str) -> Ne
             steps.append((granted, "lets it use the executor of its session"))
         steps.append((_TEST_COMMANDS[language], "tests it"))
     if language == "go" and find_go() is None:
-        warning = f"no Go compiler was found: {go_missing()}"
+        warning = f"no Go compiler was found: {go_install_hint()}"
     if language == "rust":
-        from wetware.cli.rust_toolchain import find_rust, rust_missing
+        from wetware.cli.rust_toolchain import find_rust, rust_install_hint
 
         if find_rust() is None:
-            warning = f"no Rust compiler with a WASI target was found: {rust_missing()}"
+            warning = f"no Rust compiler with a WASI target was found: {rust_install_hint()}"
     return NewProject(folder, language, sorted(files), steps, warning)
 
 
@@ -120,7 +120,7 @@ def project_name(folder: Path) -> str:
     return name
 
 
-def files_of(language: str, name: str, built: str = "") -> dict[str, bytes]:
+def project_files(language: str, name: str, built: str = "") -> dict[str, bytes]:
     """Return the files of a new project, by relative path.
 
     Args:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.nodes import COMMON
-from wetware.cli.streams import filtered, put
+from wetware.cli.streams import escape_filter_for, put
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -121,7 +121,7 @@ def show_file(path: Path, *, follow: bool, raw: bool) -> None:
         raw: whether escape sequences reach a terminal.
     """
     stream = sys.stdout.buffer
-    clean = None if raw else filtered(stream)
+    clean = None if raw else escape_filter_for(stream)
     while True:
         with path.open("rb") as file:
             while True:

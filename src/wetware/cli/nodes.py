@@ -32,17 +32,17 @@ __all__ = [
     "NodeRow",
     "Target",
     "find_node",
-    "fits",
+    "matches_conditions",
     "parse_condition",
     "parse_target",
     "short_names",
     "where_option",
 ]
 
-OWN: Final = "ww."
+INTERNAL_META_PREFIX: Final = "ww."
 COMMON: Final = "12D3KooW"
 """The prefix that all Ed25519 peer ids share."""
-SHORTEST: Final = 6
+MIN_SHORT_NAME_LENGTH: Final = 6
 """The minimum length of a node's short name."""
 
 
@@ -76,8 +76,8 @@ class NodeRow:
             record.server,
             beat.host,
             tuple(entry.partition("=")[2] for entry in meta if entry.startswith("ww.addr=")),
-            tuple(entry for entry in meta if not entry.startswith(OWN)),
-            tuple(entry for entry in meta if entry.startswith(OWN)),
+            tuple(entry for entry in meta if not entry.startswith(INTERNAL_META_PREFIX)),
+            tuple(entry for entry in meta if entry.startswith(INTERNAL_META_PREFIX)),
         )
 
     @property
@@ -139,7 +139,7 @@ def parse_condition(text: str) -> Condition:
     return Condition(key, value.removesuffix("*"), value.endswith("*"))
 
 
-def fits(row: NodeRow, conditions: Iterable[Condition]) -> bool:
+def matches_conditions(row: NodeRow, conditions: Iterable[Condition]) -> bool:
     """Return whether a node matches all conditions."""
     return all(condition.holds(row.candidate) for condition in conditions)
 
@@ -231,7 +231,7 @@ def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> Nod
 def short_names(rows: Sequence[NodeRow]) -> dict[str, str]:
     """Return each node's short name by peer id: the shortest prefix of its `tail` that is unique."""
     tails = sorted(row.tail for row in rows)
-    needed = dict.fromkeys(tails, SHORTEST)
+    needed = dict.fromkeys(tails, MIN_SHORT_NAME_LENGTH)
     for one, other in pairwise(tails):
         same = next((i for i, (a, b) in enumerate(zip(one, other, strict=False)) if a != b), 0)
         for tail in (one, other):

@@ -30,12 +30,12 @@ __all__ = [
     "dir_option",
     "environment",
     "environment_file",
-    "environment_given",
     "environment_options",
     "limit_options",
     "limits_of",
     "parse_grant",
     "parse_volume",
+    "pop_environment_options",
     "stdin_option",
 ]
 
@@ -302,13 +302,13 @@ dir_option = click.option(
 stdin_option = click.option(
     "--stdin", is_flag=True, help="Let the program read this command's standard input."
 )
-_NO_LIMIT = "; by default no limit."
+_NO_LIMIT_SUFFIX = "; by default no limit."
 # The defaults repeat those of `wetware.Limits`, which is too slow to import for a help text.
 _LIMIT_OPTIONS = (
     click.option("--memory", type=SIZE, help="Maximum memory, such as 64MiB; by default 256MiB."),
-    click.option("--deadline", type=DURATION, help=f"Maximum wall-clock time, such as 10s{_NO_LIMIT}"),
-    click.option("--cpu", type=DURATION, help=f"Maximum CPU time, such as 5s{_NO_LIMIT}"),
-    click.option("--output", type=SIZE, help=f"Maximum output, such as 10MB{_NO_LIMIT}"),
+    click.option("--deadline", type=DURATION, help=f"Maximum wall-clock time, such as 10s{_NO_LIMIT_SUFFIX}"),
+    click.option("--cpu", type=DURATION, help=f"Maximum CPU time, such as 5s{_NO_LIMIT_SUFFIX}"),
+    click.option("--output", type=SIZE, help=f"Maximum output, such as 10MB{_NO_LIMIT_SUFFIX}"),
     click.option(
         "--max-children", type=click.IntRange(min=0), help="Maximum live child processes; by default 1000."
     ),
@@ -318,29 +318,29 @@ _LIMIT_OPTIONS = (
     click.option(
         "--total-processes",
         type=click.IntRange(min=1),
-        help=f"Maximum live processes, counting the program and all its descendants{_NO_LIMIT}",
+        help=f"Maximum live processes, counting the program and all its descendants{_NO_LIMIT_SUFFIX}",
     ),
     click.option(
         "--total-memory",
         type=SIZE,
-        help=f"Maximum total memory of the program and its descendants{_NO_LIMIT}",
+        help=f"Maximum total memory of the program and its descendants{_NO_LIMIT_SUFFIX}",
     ),
     click.option(
         "--total-cpu",
         type=DURATION,
-        help=f"Maximum total CPU time of the program and its descendants{_NO_LIMIT}",
+        help=f"Maximum total CPU time of the program and its descendants{_NO_LIMIT_SUFFIX}",
     ),
 )
 
 
 def environment_options(command: F) -> F:
-    """Add `--env` and `--env-file` to a command; `environment_given` reads them."""
+    """Add `--env` and `--env-file` to a command; `pop_environment_options` reads them."""
     for option in reversed(_ENVIRONMENT_OPTIONS):
         command = option(command)
     return command
 
 
-def environment_given(options: dict[str, Any]) -> dict[str, str]:
+def pop_environment_options(options: dict[str, Any]) -> dict[str, str]:
     """Remove `--env` and `--env-file` from `options`, and return the variables that they set."""
     files, single = options.pop("env_file"), options.pop("env")
     return {name: value for given in (*files, *single) for name, value in given.items()}

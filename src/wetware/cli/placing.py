@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from wetware.cli.fleet import Fleet
     from wetware.cli.nodes import NodeRow
 
-__all__ = ["placed"]
+__all__ = ["choose_nodes"]
 
 
-def placed(
+def choose_nodes(
     cluster: Fleet,
     on: str | None,
     spread: int | None,

@@ -9,14 +9,14 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-__all__ = ["run_plainly"]
+__all__ = ["run_fast_path"]
 
 _MIN_CID_LENGTH = 60
 _OPTION_PREFIXES = ("WW_RUN_", "_WW_")
 """Prefixes of the variables that set options or request shell completion."""
 
 
-def run_plainly(arguments: list[str]) -> int | None:
+def run_fast_path(arguments: list[str]) -> int | None:
     """Run the program and return the exit code, or return None if the command line needs the full parser."""
     if len(arguments) < 2 or arguments[0] != "run":
         return None
@@ -31,11 +31,11 @@ def run_plainly(arguments: list[str]) -> int | None:
         import_without_tls()
         from wetware.cli.embedded import RunRequest
         from wetware.cli.render import show
-        from wetware.cli.running import run_to_its_end
+        from wetware.cli.running import run_to_completion
 
         program = Path(file)
         name = program.name or program.absolute().name
-        result = run_to_its_end(RunRequest(program=program, name=name, arguments=tuple(arguments[2:])))
+        result = run_to_completion(RunRequest(program=program, name=name, arguments=tuple(arguments[2:])))
         show(result, as_json=False)
     except Exception as problem:  # noqa: BLE001  # as in run_command_line
         from wetware.cli.app import report

@@ -26,24 +26,24 @@ class PolicyFile:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._handled: bytes | str = b""
-        self._seen: bytes | str = b""
+        self._handled_content: bytes | str = b""
+        self._last_content: bytes | str = b""
 
     def load(self) -> Policy:
         """Read the policy. Raises `CommandError` if the file is unreadable or invalid."""
-        self._handled = self._seen = self._read()
-        return self._parse(self._seen)
+        self._handled_content = self._last_content = self._read()
+        return self._parse(self._last_content)
 
     def poll(self) -> Policy | None:
         """Return the new policy if the file has changed. Raises like `load`, once per change."""
-        before, self._seen = self._seen, self._read()
+        before, self._last_content = self._last_content, self._read()
         # Wait until two reads agree: a half-written file can be a valid policy that denies accounts.
-        if self._seen != before or self._seen == self._handled:
+        if self._last_content != before or self._last_content == self._handled_content:
             return None
-        self._handled = self._seen
-        if not self._seen.strip():
+        self._handled_content = self._last_content
+        if not self._last_content.strip():
             raise CommandError(f"the policy {self._path} is empty")
-        return self._parse(self._seen)
+        return self._parse(self._last_content)
 
     async def follow(self, apply: Callable[[Policy], None], log: Callable[..., None]) -> None:
         """Apply each valid change until cancelled, and log each invalid one."""

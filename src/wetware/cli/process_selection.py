@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from wetware.cli.nodes import NodeRow
 
-__all__ = ["KEYS", "Filter", "Template", "is_called"]
+__all__ = ["KEYS", "Filter", "Template", "node_matches_name"]
 
 KEYS: Final = (
     *("process", "node", "server", "host", "pid", "ppid", "state", "created", "cid", "name", "args"),
@@ -66,7 +66,7 @@ class Filter:
         """
         return all(
             any(
-                _matches(as_text(facts[key]), value) or (key == "node" and is_called(row, value))
+                _matches(as_text(facts[key]), value) or (key == "node" and node_matches_name(row, value))
                 for value in values
             )
             for key, values in self._wanted.items()
@@ -101,7 +101,7 @@ class Template:
         return _PLACEHOLDER.sub(value, self._text)
 
 
-def is_called(row: NodeRow, name: str) -> bool:
+def node_matches_name(row: NodeRow, name: str) -> bool:
     """Return whether `name` is the node's host, its meta name, or a prefix of its id."""
     return name != "" and (
         name in (row.host, *row.candidate.values("name"))

@@ -30,9 +30,9 @@ class Progress:
 
     def __init__(self, what: str, unit: str = "") -> None:
         self._unit = unit
-        self._what = what
-        self._started = self._last = time.monotonic()
-        self._first: int | None = None
+        self._description = what
+        self._started = self._last_update = time.monotonic()
+        self._initial_count: int | None = None
         self._shown = False
 
     def __enter__(self) -> Self:
@@ -47,18 +47,18 @@ class Progress:
     def __call__(self, done: int, total: int) -> None:
         """Show that `done` of `total` units have been transferred."""
         now = time.monotonic()
-        if self._first is None:
-            self._first = done  # resumed bytes count toward the percentage, but not the speed
+        if self._initial_count is None:
+            self._initial_count = done  # resumed bytes count toward the percentage, but not the speed
         if (
             now - self._started < INITIAL_DELAY_SECONDS
-            or now - self._last < UPDATE_INTERVAL_SECONDS
+            or now - self._last_update < UPDATE_INTERVAL_SECONDS
             or not sys.stderr.isatty()
         ):
             return
-        self._last, self._shown = now, True
+        self._last_update, self._shown = now, True
         if self._unit:
-            transient(f"{self._what}: {done} of {total} {self._unit}")
+            transient(f"{self._description}: {done} of {total} {self._unit}")
             return
         part = done * 100 // total if total else 100
-        speed = format_size((done - self._first) / (now - self._started))
-        transient(f"{self._what}: {part} % of {format_size(total)}, {speed}/s")
+        speed = format_size((done - self._initial_count) / (now - self._started))
+        transient(f"{self._description}: {part} % of {format_size(total)}, {speed}/s")

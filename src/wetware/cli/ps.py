@@ -22,7 +22,7 @@ from wetware.process.states import EXITED
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
-    from wetware.cli.fleet import Unreachable
+    from wetware.cli.fleet import UnreachableNode
     from wetware.cli.nodes import NodeRow
     from wetware.cluster_client import ClusterClient
     from wetware.spawn.process_info import ProcessInfo
@@ -51,7 +51,7 @@ class Listing:
     rows: Sequence[NodeRow]
     short: Mapping[str, str]
     found: Mapping[str, Sequence[ProcessInfo]]
-    silent: Sequence[Unreachable]
+    silent: Sequence[UnreachableNode]
     failing: Sequence[ServiceState] = ()
     tree: bool = False
     line: Callable[[NodeRow, ProcessInfo], str] | None = None
@@ -77,7 +77,7 @@ class Listing:
                         f"{lead}{info.pid}",
                         str(info.ppid),
                         info.state if info.state != EXITED or not info.reason else str(info.reason),
-                        created(info.created),
+                        format_timestamp(info.created),
                         short_cid(str(info.cid)),
                         f"{info.name} [{' '.join(info.args)}]",
                     )
@@ -99,7 +99,7 @@ def short_cid(cid: str) -> Shortened:
     return Shortened(cid, f"{cid[:4]}…{cid[-8:]}")
 
 
-def created(seconds: float) -> Shortened:
+def format_timestamp(seconds: float) -> Shortened:
     """Format a timestamp in local time, abbreviated to day, hour and minute on a terminal."""
     time = dt.datetime.fromtimestamp(seconds, dt.UTC).astimezone()
     return Shortened(time.strftime("%a %b %e %H:%M:%S %Z %Y"), time.strftime("%b %e %H:%M"))

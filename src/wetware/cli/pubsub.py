@@ -20,14 +20,14 @@ if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
     from wetware.services.pubsub.topic import Received
 
-__all__ = ["Published", "publish", "subscribe"]
+__all__ = ["MessageCount", "publish", "subscribe"]
 
 MAX_LINE_BYTES = 1 << 20
 """The maximum length of a line of stdin, which is the maximum message size."""
 
 
 @dataclass(frozen=True, slots=True)
-class Published(Silent):
+class MessageCount(Silent):
     """The number of messages that were published or received."""
 
     topic: str
@@ -46,12 +46,12 @@ class Published(Silent):
 @click.argument("messages", nargs=-1)
 @client_options
 @json_option
-def publish(*, topic: str, messages: tuple[str, ...], **options: Any) -> Published:
+def publish(*, topic: str, messages: tuple[str, ...], **options: Any) -> MessageCount:
     """Publish MESSAGES to TOPIC. Without MESSAGES, publish each line of stdin as it arrives."""
     return asyncio.run(_publish(topic, messages, options))
 
 
-async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) -> Published:
+async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) -> MessageCount:
     from wetware.services.pubsub.topic import join, router_of
 
     count = 0
@@ -61,14 +61,14 @@ async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) 
             await topic.publish(*(message.encode(errors="surrogateescape") for message in messages))
             count = len(messages)
         else:
-            async for line in _lines():
+            async for line in _stdin_lines():
                 await topic.publish(line)
                 count += 1
         await topic.drain()
-    return Published(name, count)
+    return MessageCount(name, count)
 
 
-async def _lines() -> AsyncIterator[bytes]:
+async def _stdin_lines() -> AsyncIterator[bytes]:
     """Yield the lines of stdin without their line endings, decoding any common text encoding."""
     from wetware.base.text import SavedStream
     from wetware.cli.local_input import chunks
@@ -97,7 +97,7 @@ async def _lines() -> AsyncIterator[bytes]:
 @click.pass_context
 def subscribe(
     ctx: click.Context, /, *, topic: str, count: int | None, raw_output: bool, **options: Any
-) -> Published | None:
+) -> MessageCount | None:
     """Print new messages published to TOPIC, one per line, until Ctrl-C.
 
     If this subscriber falls behind, dropped messages are counted on stderr. --json prints one object per
@@ -109,7 +109,7 @@ def subscribe(
 
 async def _subscribe(
     name: str, count: int | None, as_json: bool, raw: bool, options: dict[str, Any]
-) -> Published:
+) -> MessageCount:
     from wetware.cli.render import note
     from wetware.cli.streams import Destination
     from wetware.services.pubsub.topic import join, router_of
@@ -140,7 +140,7 @@ async def _subscribe(
 
     async with connected(reconnect=True, **options) as client:
         await client.repeat(follow)
-    return Published(name, received)
+    return MessageCount(name, received)
 
 
 def _as_json(message: Received) -> dict[str, object]:

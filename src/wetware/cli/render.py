@@ -26,7 +26,7 @@ __all__ = ["error", "error_json", "event_json", "is_rich", "note", "show", "tran
 
 # Control characters, bidirectional marks that reorder text, and surrogates from undecodable paths. The
 # pattern is compiled on first use, because most runs print nothing.
-_INVISIBLE = "[\x00-\x09\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
+_CONTROL_CHARACTERS = "[\x00-\x09\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
 
 
 def visible(text: str) -> str:
@@ -34,7 +34,7 @@ def visible(text: str) -> str:
 
     Names in modules, paths and trap messages are untrusted.
     """
-    return re.sub(_INVISIBLE, lambda found: found[0].encode("unicode_escape").decode("ascii"), text)
+    return re.sub(_CONTROL_CHARACTERS, lambda found: found[0].encode("unicode_escape").decode("ascii"), text)
 
 
 def is_rich(stream: TextIO) -> bool:
@@ -70,7 +70,7 @@ def _show(result: Result, *, as_json: bool) -> None:
     if is_rich(stream):
         _show_rich(blocks, stream)
     else:
-        _write(stream, "\n\n".join(_plain(block, short=stream.isatty()) for block in blocks))
+        _write(stream, "\n\n".join(_format_plain(block, short=stream.isatty()) for block in blocks))
 
 
 def error(message: str, *, hint: str = "") -> None:
@@ -128,11 +128,11 @@ def _write(stream: TextIO, text: str) -> None:
     stream.flush()
 
 
-def _cell(text: str, *, short: bool) -> str:
+def _format_cell(text: str, *, short: bool) -> str:
     return visible(text.short if short and isinstance(text, Shortened) else text)
 
 
-def _plain(block: Block, *, short: bool = False) -> str:
+def _format_plain(block: Block, *, short: bool = False) -> str:
     if isinstance(block, Text):
         return block.text if block.clean else visible(block.text)
     if isinstance(block, Fields):
@@ -142,7 +142,7 @@ def _plain(block: Block, *, short: bool = False) -> str:
             f"{visible(name):{width}}  {visible(value).replace(chr(10), indent)}"
             for name, value in block.rows
         )
-    cells = [list(block.columns), *[[_cell(cell, short=short) for cell in row] for row in block.rows]]
+    cells = [list(block.columns), *[[_format_cell(cell, short=short) for cell in row] for row in block.rows]]
     widths = [max(len(row[column]) for row in cells) for column in range(len(block.columns))]
     lines = [
         "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
@@ -160,7 +160,7 @@ def _show_rich(blocks: Sequence[Block], stream: TextIO) -> None:
     console = Console(file=stream, highlight=False)
     for number, block in enumerate(blocks):
         if isinstance(block, Text):
-            console.print(Words(_plain(block)), soft_wrap=True)
+            console.print(Words(_format_plain(block)), soft_wrap=True)
             continue
         if number:
             console.print()
@@ -175,5 +175,5 @@ def _show_rich(blocks: Sequence[Block], stream: TextIO) -> None:
             for column in block.columns:
                 grid.add_column(column, overflow="fold")
             for row in block.rows:
-                grid.add_row(*[Words(_cell(cell, short=True)) for cell in row])
+                grid.add_row(*[Words(_format_cell(cell, short=True)) for cell in row])
         console.print(grid)

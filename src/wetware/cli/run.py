@@ -12,20 +12,20 @@ import click
 
 from wetware.cli.app import as_command_error, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.leashing import leash_option, on_leash
-from wetware.cli.network import network_given, network_options
+from wetware.cli.leashing import apply_leash_file, leash_option
+from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import (
     DURATION,
     PROGRAM,
     Grant,
     dir_option,
-    environment_given,
     environment_options,
     limit_options,
     limits_of,
+    pop_environment_options,
     stdin_option,
 )
-from wetware.cli.serving import serving_given, serving_options
+from wetware.cli.serving import pop_serving_options, serving_options
 
 if TYPE_CHECKING:
     from wetware.cli.embedded import RunResult
@@ -49,7 +49,7 @@ MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
     "--grant",
     "granted",
     type=click.Choice(["executor", "all"]),
-    help="Grant an executor for spawning programs, with access to its own processes or to all.",
+    help="Grant an executor for spawning programs, with access to their own or to all processes.",
 )
 @click.option("--cap-store", is_flag=True, help="Grant a capability store that lasts as long as the program.")
 @click.option("--trace", is_flag=True, help="Show every capability call of the program on stderr.")
@@ -76,7 +76,7 @@ MAX_PIPED_PROGRAM_BYTES = 512 * 1024 * 1024
 @click.option(
     "--raw-output",
     is_flag=True,
-    help="Pass escape sequences through to the terminal; they can do more than set colours.",
+    help="Pass escape sequences through to the terminal; this is unsafe for untrusted programs.",
 )
 @click.option(
     "--json-file",
@@ -114,8 +114,8 @@ def run(
 
     if file == "-" and stdin:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")
-    http, tcp, objects = on_leash(*network_given(options), options.pop("rules"))
-    serve = serving_given(options)
+    http, tcp, objects = apply_leash_file(*pop_network_options(options), options.pop("rules"))
+    serve = pop_serving_options(options)
     if serve is not None and stdin:
         raise click.UsageError("--serve and --stdin cannot be used together: a web application has no input")
     cid = cid_of(file)
@@ -124,7 +124,7 @@ def run(
 
         import_without_tls()
     from wetware.cli.embedded import RunRequest
-    from wetware.cli.running import run_to_its_end
+    from wetware.cli.running import run_to_completion
 
     program = read_program(sys.stdin.buffer) if file == "-" else Path(file)
     name = "stdin" if file == "-" else Path(file).name or Path(file).absolute().name
@@ -132,7 +132,7 @@ def run(
         program=program,
         name=name,
         arguments=arguments,
-        environment=environment_given(options),
+        environment=pop_environment_options(options),
         grants=dir,
         limits=limits_of(options),
         stdin=stdin,
@@ -157,7 +157,7 @@ def run(
 
             show_warnings()
             request = replace(request, program=asyncio.run(interruptible(lambda _: fetch(cid))))
-        result = run_to_its_end(request)
+        result = run_to_completion(request)
     except Exception as problem:
         with contextlib.suppress(CommandError):  # the original error matters more than the summary
             write_summary(json_file, as_command_error(problem).to_json())

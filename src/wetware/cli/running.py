@@ -14,10 +14,10 @@ from wetware.cli.waiting import Waiting
 if TYPE_CHECKING:
     from wetware.cli.embedded import RunRequest, RunResult
 
-__all__ = ["run_to_its_end"]
+__all__ = ["run_to_completion"]
 
 
-def run_to_its_end(request: RunRequest) -> RunResult:
+def run_to_completion(request: RunRequest) -> RunResult:
     """Run a program, explaining any long wait to the user. Raises the same errors as `run_embedded`."""
     show_warnings()
     if request.fetch and (program := with_packages(request.program, request.name)) is not request.program:

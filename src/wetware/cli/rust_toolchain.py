@@ -25,7 +25,7 @@ from wetware.cli.toolchains import run_compiler
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["Rust", "compile_rust", "find_rust", "rust_missing"]
+__all__ = ["Rust", "compile_rust", "find_rust", "rust_install_hint"]
 
 _TARGETS: Final = ("wasm32-wasip1", "wasm32-wasi")
 _SYSTEM_BIN: Final = "/usr/bin"
@@ -53,7 +53,7 @@ def find_rust(folder: Path | None = None) -> Rust | None:
 
     Return None if none exists.
     """
-    for cargo, rustc in _installed():
+    for cargo, rustc in _installed_toolchains():
         for target in _TARGETS:
             probe = subprocess.run(  # noqa: S603 - a fixed program, its arguments are not a shell's
                 [rustc, "--print", "target-libdir", "--target", target],
@@ -68,7 +68,7 @@ def find_rust(folder: Path | None = None) -> Rust | None:
     return None
 
 
-def _installed() -> Iterator[tuple[str, str]]:
+def _installed_toolchains() -> Iterator[tuple[str, str]]:
     seen = set()
     for path in (None, _SYSTEM_BIN):
         cargo, rustc = shutil.which("cargo", path=path), shutil.which("rustc", path=path)
@@ -77,7 +77,7 @@ def _installed() -> Iterator[tuple[str, str]]:
             yield cargo, rustc
 
 
-def rust_missing() -> str:
+def rust_install_hint() -> str:
     """Return instructions for installing the missing toolchain."""
     if shutil.which("rustup"):
         return "rustup target add wasm32-wasip1"
@@ -91,7 +91,7 @@ def compile_rust(source: Path | None, folder: Path, output: Path) -> None:
     rust = find_rust(folder)
     if rust is None:
         what = "here" if shutil.which("cargo") is None else "for WebAssembly: cargo has no target for WASI"
-        raise CommandError(f"there is no Rust compiler {what}", hint=rust_missing())
+        raise CommandError(f"there is no Rust compiler {what}", hint=rust_install_hint())
     try:
         _compile(rust, source, folder, output)
     except CommandError as problem:
@@ -108,18 +108,18 @@ def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> Non
     environment = {
         "RUSTC": rust.rustc,
         "CARGO_PROFILE_RELEASE_STRIP": "symbols",
-        "CARGO_BUILD_RUSTFLAGS": _flags(),
+        "CARGO_BUILD_RUSTFLAGS": _rustc_flags(),
     }
     command = [rust.cargo, "build", "--release", "--bins", "--target", rust.target]
     run_compiler(command, folder, environment)
     # This compiles nothing: it only reports the paths of the binaries.
     messages = run_compiler([*command, "--quiet", "--message-format=json"], folder, environment)
-    programs = _programs(messages)
+    programs = _built_binaries(messages)
     if len(programs) != 1:
         raise CommandError(
             f"this project has {len(programs)} programs: {', '.join(sorted(programs))}"
             if programs
-            else "this project has no program: no src/main.rs",
+            else "this project has no program: src/main.rs is missing",
             exit_code=ExitCode.NOT_RUNNABLE,
             hint=f"run one of them with ww run; they are in {Path(next(iter(programs.values()))).parent}"
             if programs
@@ -128,7 +128,7 @@ def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> Non
     shutil.copyfile(next(iter(programs.values())), output)
 
 
-def _flags() -> str:
+def _rustc_flags() -> str:
     """Return the user's compiler flags, plus one that keeps crate paths out of the program.
 
     The project's own files already have relative paths. This variable has the lowest precedence of cargo's
@@ -139,7 +139,7 @@ def _flags() -> str:
     return flags if len(home.split()) != 1 else f"{flags} --remap-path-prefix={home}=cargo".strip()
 
 
-def _programs(messages: str) -> dict[str, str]:
+def _built_binaries(messages: str) -> dict[str, str]:
     """Parse cargo's JSON messages, and return the paths of the binaries by name."""
     found = {}
     for line in messages.splitlines():

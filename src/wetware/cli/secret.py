@@ -20,7 +20,7 @@ from wetware.cli.results import Block, Silent, Table
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["Names", "ls", "rm", "secret", "set_"]
+__all__ = ["SecretNames", "ls", "rm", "secret", "set_"]
 
 
 class _Commands(LazyGroup):
@@ -36,7 +36,7 @@ def secret() -> None:
     """Manage encrypted values that jobs and services receive by name (docs/secrets.md)."""
 
 
-def _value(name: str) -> str:
+def _read_secret_value(name: str) -> str:
     if sys.stdin is not None and sys.stdin.isatty():
         return str(click.prompt(f"value of {name}", hide_input=True, err=True))
     content = b"" if sys.stdin is None else sys.stdin.buffer.read()
@@ -54,7 +54,7 @@ def set_(*, name: str, **options: Any) -> Silent:
 
     The value cannot be an argument, since other users can read command lines.
     """
-    value = _value(name)
+    value = _read_secret_value(name)
     if not value:
         raise click.UsageError(f"the value of {name} is empty: give it on standard input")
     if value != value.strip():
@@ -69,7 +69,7 @@ def set_(*, name: str, **options: Any) -> Silent:
 
 
 @dataclass(frozen=True, slots=True)
-class Names:
+class SecretNames:
     """The names of this account's secrets."""
 
     names: Sequence[str]
@@ -92,17 +92,17 @@ class Names:
 @click.command(short_help="List the names of secrets.", epilog="Example: ww secret ls")
 @client_options
 @json_option
-def ls(**options: Any) -> Names:
+def ls(**options: Any) -> SecretNames:
     """List the names of this account's secrets. No command shows a value."""
 
-    async def fetch() -> Names:
+    async def fetch() -> SecretNames:
         async with connected(reconnect=True, **options) as client:
-            return Names(await client.secrets.names())
+            return SecretNames(await client.secrets.names())
 
     return asyncio.run(fetch())
 
 
-class Removed(Removal):
+class RemovedSecrets(Removal):
     """The result of `ww secret rm`: the removed secrets, and the names that were not found."""
 
     KEY = "removed"
@@ -112,15 +112,15 @@ class Removed(Removal):
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
 @client_options
 @json_option
-def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
+def rm(*, names: tuple[str, ...], **options: Any) -> RemovedSecrets:
     """Remove secrets. Jobs and services that are already running keep the values that they received."""
 
-    async def remove() -> Removed:
+    async def remove() -> RemovedSecrets:
         async with connected(reconnect=True, **options) as client:
             existing = await client.secrets.names()
             found = [name for name in names if name in existing]
             for name in found:
                 await client.secrets.remove(name)
-            return Removed(found, [name for name in names if name not in existing])
+            return RemovedSecrets(found, [name for name in names if name not in existing])
 
     return asyncio.run(remove())

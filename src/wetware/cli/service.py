@@ -14,7 +14,7 @@ from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.joining import client_options, connected
-from wetware.cli.nodes import COMMON, SHORTEST, where_option
+from wetware.cli.nodes import COMMON, MIN_SHORT_NAME_LENGTH, where_option
 from wetware.cli.options import (
     PROGRAM,
     limit_options,
@@ -23,8 +23,8 @@ from wetware.cli.options import (
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Shortened, Silent, Table, Text
 from wetware.cli.script_packages import with_packages
-from wetware.cli.serving import serving_given, serving_options
-from wetware.cli.work_options import resource_options, resources_given, secret_option
+from wetware.cli.serving import pop_serving_options, serving_options
+from wetware.cli.work_options import pop_resource_options, resource_options, secret_option
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Mapping, Sequence
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from wetware.cluster_client import ClusterClient
     from wetware.work.services import CopyState, Service, ServiceState
 
-__all__ = ["Output", "Services", "Started", "logs", "ls", "rm", "run", "scale", "service", "update"]
+__all__ = ["Output", "ServiceResult", "Services", "logs", "ls", "rm", "run", "scale", "service", "update"]
 
 MAX_REPLICAS = 100
 MAX_LOG_BYTES = 1 << 20
@@ -58,7 +58,7 @@ def service() -> None:
 name_argument = click.argument("name")
 
 
-class _Named(click.Command):
+class _NameFirstCommand(click.Command):
     """A command of the form `NAME [OPTIONS] FILE [ARGUMENTS]`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -86,7 +86,7 @@ _PROGRAM_OPTIONS = (
     click.option(
         "--max-surge",
         type=click.IntRange(0, 1),
-        help="1: a new replica is ready before an update stops the old one.",
+        help="With 1, an update starts each new replica before it stops the old one.",
     ),
     serving_options,
     click.option("--isolated", is_flag=True, help="Run each replica in its own operating-system process."),
@@ -122,9 +122,9 @@ def _json(state: ServiceState) -> dict[str, object]:
     return {**asdict(state), "ready": state.ready, "state": str(state)}
 
 
-def _row(copy: CopyState) -> tuple[str, ...]:
+def _replica_row(copy: CopyState) -> tuple[str, ...]:
     pid, at, peer = copy.process.partition("@")
-    short = f"{pid}{at}{peer.removeprefix(COMMON)[:SHORTEST]}"
+    short = f"{pid}{at}{peer.removeprefix(COMMON)[:MIN_SHORT_NAME_LENGTH]}"
     end = f"{copy.why} ({copy.ends} in a row)" if copy.why and copy.state != "ready" else copy.why
     return str(copy.number), copy.state, Shortened(copy.process, short), copy.address, end
 
@@ -147,7 +147,7 @@ class Services:
         if not self.copies:
             rows = [(each.name, f"{each.ready} of {each.wished}", str(each)) for each in self.services]
             return [Table("services", ("service", "replicas", "state"), rows)]
-        copies = [_row(copy) for each in self.services for copy in each.copies]
+        copies = [_replica_row(copy) for each in self.services for copy in each.copies]
         return [Table("replicas", ("replica", "state", "process", "address", "last exit"), copies)]
 
     def to_json(self) -> dict[str, object]:
@@ -158,7 +158,7 @@ class Services:
 
 
 @dataclass(frozen=True, slots=True)
-class Started(Silent):
+class ServiceResult(Silent):
     """The state of a service that was started or changed."""
 
     state: ServiceState
@@ -178,7 +178,7 @@ class Started(Silent):
         return _json(self.state)
 
 
-async def _program(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
+async def _build_service_spec(client: ClusterClient, file: str, given: dict[str, Any]) -> dict[str, Any]:
     """Convert the options to the arguments of `Service.run` and `Service.update`."""
     path = Path(file)
     program = path if given.pop("no_fetch") else await asyncio.to_thread(with_packages, path, path.name)
@@ -188,32 +188,32 @@ async def _program(client: ClusterClient, file: str, given: dict[str, Any]) -> d
         "where": given.pop("where"),
         "max_surge": given.pop("max_surge"),
         "args": list(given.pop("arguments")),
-        **await resources_given(client, given),
+        **await pop_resource_options(client, given),
         "isolation": "process" if given.pop("isolated") else "shared",
     }
-    if (serve := serving_given(given)) is not None:
+    if (serve := pop_serving_options(given)) is not None:
         spec["serve"] = serve
     return {**spec, "limits": limits_of(given)}
 
 
-def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any]) -> Started:
+def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any]) -> ServiceResult:
     """Change a service, and wait until its replicas are ready."""
     from wetware.cli.waiting import Waiting
     from wetware.errors import RemoteError
 
     detach, options = given.pop("detach", False), {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
-    async def do() -> Started:
+    async def do() -> ServiceResult:
         async with _service(name, options) as (client, handle):
             await change(client, handle)
             if detach:
-                return Started(await handle.state())
+                return ServiceResult(await handle.state())
             with Waiting() as waiting:
                 waiting.begin(
                     f"waiting for the replicas of {name}; they start even if you stop waiting", after=1.0
                 )
                 try:
-                    return Started(await handle.ready())
+                    return ServiceResult(await handle.ready())
                 except RemoteError as problem:
                     raise CommandError(
                         str(problem),
@@ -226,7 +226,7 @@ def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any
 
 
 @click.command(
-    cls=_Named,
+    cls=_NameFirstCommand,
     context_settings={"allow_interspersed_args": False},
     options_metavar="NAME [OPTIONS]",
     short_help="Keep replicas of a program running.",
@@ -239,22 +239,22 @@ def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any
 @click.argument("file", type=PROGRAM)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @_program_options
-def run(*, replicas: int | None, **given: Any) -> Started:
+def run(*, replicas: int | None, **given: Any) -> ServiceResult:
     """Create or update the service NAME, which runs FILE (.wasm, .wat, .py, or a folder) with ARGUMENTS.
 
     Its replicas are spread over the nodes, and run until `ww service rm`. A replica that exits or loses its
     node is restarted. Each gets its number in WW_COPY, and a fencing token in WW_FENCE.
     """
-    name, file = _Named.named(given)
+    name, file = _NameFirstCommand.named(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
-        await handle.run(replicas=replicas, **await _program(client, file, given))
+        await handle.run(replicas=replicas, **await _build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
 
 
 @click.command(
-    cls=_Named,
+    cls=_NameFirstCommand,
     context_settings={"allow_interspersed_args": False},
     options_metavar="NAME [OPTIONS]",
     short_help="Replace the program, one replica at a time.",
@@ -264,16 +264,16 @@ def run(*, replicas: int | None, **given: Any) -> Started:
 @click.argument("file", type=PROGRAM)
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @_program_options
-def update(**given: Any) -> Started:
+def update(**given: Any) -> ServiceResult:
     """Replace the program of service NAME with FILE, one replica at a time.
 
     Repeat all options: none is inherited from the previous version. If a new replica does not become ready,
     the update is rolled back.
     """
-    name, file = _Named.named(given)
+    name, file = _NameFirstCommand.named(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
-        await handle.update(**await _program(client, file, given))
+        await handle.update(**await _build_service_spec(client, file, given))
 
     return _change_and_wait(name, change, given)
 
@@ -283,7 +283,7 @@ def update(**given: Any) -> Started:
 @click.argument("copies", metavar="REPLICAS", type=click.IntRange(0, MAX_REPLICAS))
 @client_options
 @json_option
-def scale(*, name: str, copies: int, **options: Any) -> Started:
+def scale(*, name: str, copies: int, **options: Any) -> ServiceResult:
     """Change the number of replicas of service NAME."""
     return _change_and_wait(name, lambda _client, handle: handle.scale(copies), options)
 
@@ -362,7 +362,7 @@ async def _output_of(client: ClusterClient, copy: CopyState) -> str:
     return copy.said
 
 
-class Removed(Removal):
+class RemovedServices(Removal):
     """The result of `ww service rm`: the removed services, and the names that were not found."""
 
     KEY = "removed"
@@ -372,11 +372,11 @@ class Removed(Removal):
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
 @client_options
 @json_option
-def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
+def rm(*, names: tuple[str, ...], **options: Any) -> RemovedServices:
     """Remove services, and stop all their replicas."""
     from wetware.errors import LocalError
 
-    async def remove() -> Removed:
+    async def remove() -> RemovedServices:
         removed, missing = list[str](), list[str]()
         async with connected(reconnect=True, **options) as client:
             for name in names:
@@ -387,6 +387,6 @@ def rm(*, names: tuple[str, ...], **options: Any) -> Removed:
                     missing.append(name)
                 else:
                     removed.append(name)
-        return Removed(removed, missing)
+        return RemovedServices(removed, missing)
 
     return asyncio.run(remove())

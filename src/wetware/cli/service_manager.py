@@ -6,10 +6,10 @@ import contextlib
 import os
 import socket
 
-__all__ = ["tell_service_manager"]
+__all__ = ["notify_service_manager"]
 
 
-def tell_service_manager(*lines: str) -> None:
+def notify_service_manager(*lines: str) -> None:
     """Send lines such as `READY=1` to the service manager. Does nothing if there is none."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if not address.startswith(("/", "@")):

@@ -14,12 +14,12 @@ if TYPE_CHECKING:
 
     from wetware.serving.settings import Serve
 
-__all__ = ["serving_given", "serving_options"]
+__all__ = ["pop_serving_options", "serving_options"]
 
 F = TypeVar("F", bound="Callable[..., Any]")
 
 _FILE = click.Path(dir_okay=False)
-_NAMES = ("app", "processes", "fresh", "tls_cert", "tls_key", "request_size", "answer_time")
+_OPTION_NAMES = ("app", "processes", "fresh", "tls_cert", "tls_key", "request_size", "answer_time")
 # The defaults repeat those of `wetware.Serve`, which is too slow to import for a help text.
 _OPTIONS = (
     click.option(
@@ -46,20 +46,20 @@ DEFAULT_FRESH_PROCESSES = 8
 
 
 def serving_options(command: F) -> F:
-    """Add the options to a command; `serving_given` reads them."""
+    """Add the options to a command; `pop_serving_options` reads them."""
     for option in reversed(_OPTIONS):
         command = option(command)
     return command
 
 
-def serving_given(options: dict[str, Any]) -> Serve | None:
+def pop_serving_options(options: dict[str, Any]) -> Serve | None:
     """Remove the serving options from `options`, and return the settings, or None without `--serve`.
 
     Raises:
         click.UsageError: a value is invalid, or a related option is given without `--serve`.
     """
     address = options.pop("serve")
-    app, processes, fresh, certificate, key, size, seconds = (options.pop(name) for name in _NAMES)
+    app, processes, fresh, certificate, key, size, seconds = (options.pop(name) for name in _OPTION_NAMES)
     if address is None:
         if app or processes or fresh or certificate or key or size is not None or seconds is not None:
             raise click.UsageError("--app, --processes and related options require --serve HOST:PORT")

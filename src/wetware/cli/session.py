@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from wetware.wasm.python.session_format import Description
 
 __all__ = [
-    "Copied",
-    "Listed",
-    "Named",
-    "Removed",
-    "Shown",
+    "ExportResult",
+    "NamedSession",
+    "RemovedSessions",
+    "SessionDetails",
+    "SessionList",
     "export",
     "fork",
     "import_",
@@ -106,7 +106,7 @@ def _format_time(moment: float) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class SessionList:
     """The saved sessions."""
 
     rows: Sequence[KeptSession]
@@ -130,14 +130,14 @@ class Listed:
 @click.command(short_help="List the saved sessions.", epilog="Example: ww session ls")
 @blobs_option
 @json_option
-def ls(*, blobs: Path | None) -> Listed:
+def ls(*, blobs: Path | None) -> SessionList:
     """List your saved sessions. Data shared between sessions is included in each session's size."""
     with _saved_sessions(blobs) as kept:
-        return Listed(kept.all())
+        return SessionList(kept.all())
 
 
 @dataclass(frozen=True, slots=True)
-class Shown:
+class SessionDetails:
     """One saved session, with its description."""
 
     session: KeptSession
@@ -182,17 +182,17 @@ class Shown:
 @click.argument("session")
 @blobs_option
 @json_option
-def show(*, session: str, blobs: Path | None) -> Shown:
+def show(*, session: str, blobs: Path | None) -> SessionDetails:
     """Show the memory, CPU time and files of SESSION."""
     from wetware.sandbox.snapshots.session_files import SessionFiles
 
     with _saved_sessions(blobs) as kept:
         found = kept.find(session)
-        return Shown(found, SessionFiles(_store(blobs), found.cid).describe())
+        return SessionDetails(found, SessionFiles(_store(blobs), found.cid).describe())
 
 
 @dataclass(frozen=True, slots=True)
-class Named:
+class NamedSession:
     """A session that was saved under a new name."""
 
     name: str
@@ -218,15 +218,15 @@ class Named:
 @click.argument("name")
 @blobs_option
 @json_option
-def fork(*, session: str, name: str, blobs: Path | None) -> Named:
+def fork(*, session: str, name: str, blobs: Path | None) -> NamedSession:
     """Copy SESSION to a new session called NAME. The two then evolve independently."""
     with _saved_sessions(blobs) as kept:
         found = kept.find(session)
         kept.put(found.cid, name, found.expires, new=True, forked=True)
-        return Named(name, str(found.cid))
+        return NamedSession(name, str(found.cid))
 
 
-class Removed(Removal):
+class RemovedSessions(Removal):
     """The sessions that were removed, and the names that were not found."""
 
     KEY = "removed"
@@ -236,7 +236,7 @@ class Removed(Removal):
 @click.argument("sessions", metavar="SESSION...", nargs=-1, required=True)
 @blobs_option
 @json_option
-def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> Removed:
+def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> RemovedSessions:
     """Remove saved sessions. The exit code is 127 if any does not exist; the others are still removed."""
     from wetware.sandbox.snapshots.kept_sessions import NoSessionError
 
@@ -249,11 +249,11 @@ def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> Removed:
                 done.append(name)
             except NoSessionError:
                 missing.append(name)
-    return Removed(done, missing)
+    return RemovedSessions(done, missing)
 
 
 @dataclass(frozen=True, slots=True)
-class Copied(Silent):
+class ExportResult(Silent):
     """A session that was written to a file."""
 
     name: str
@@ -271,7 +271,7 @@ class Copied(Silent):
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @blobs_option
 @json_option
-def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
+def export(*, session: str, file: Path, blobs: Path | None) -> ExportResult:
     """Write SESSION and its interpreter to FILE, which must not exist."""
     from wetware.sandbox.snapshots.session_files import SessionFiles
 
@@ -281,7 +281,7 @@ def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
             SessionFiles(_store(blobs), found.cid).write_archive(file)
         except OSError as error:
             raise CommandError(f"cannot write {file}: {error.strerror}") from None
-        return Copied(found.name, str(file))
+        return ExportResult(found.name, str(file))
 
 
 @click.command(
@@ -291,7 +291,7 @@ def export(*, session: str, file: Path, blobs: Path | None) -> Copied:
 @click.argument("name", default="")
 @blobs_option
 @json_option
-def import_(*, file: Path, name: str, blobs: Path | None) -> Named:
+def import_(*, file: Path, name: str, blobs: Path | None) -> NamedSession:
     """Import a FILE written by `ww session export`, and save it as NAME (by default, its CID)."""
     from wetware.sandbox.snapshots.session_files import read_archive
 
@@ -300,4 +300,4 @@ def import_(*, file: Path, name: str, blobs: Path | None) -> Named:
     with _saved_sessions(blobs) as kept:
         cid = read_archive(_store(blobs), file)
         kept.put(cid, name, new=bool(name))
-        return Named(name or str(cid), str(cid))
+        return NamedSession(name or str(cid), str(cid))

@@ -29,20 +29,20 @@ from wetware.cli.joining import (
     ADDRESS,
     ADDRESS_TO_LISTEN,
     cluster_key_option,
+    find_cluster_key_file,
     ns_option,
-    ring_path,
 )
-from wetware.cli.network import network_given, network_options
+from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import DURATION, SIZE, Kind
 from wetware.cli.render import event_json, note
 from wetware.cli.results import Silent
-from wetware.cli.service_manager import tell_service_manager
+from wetware.cli.service_manager import notify_service_manager
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-    from wetware.cli.background import Background, Detached
+    from wetware.cli.background import BackgroundNode, DetachedNode
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster_node import Cluster
@@ -62,7 +62,7 @@ _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 @dataclass(frozen=True, slots=True)
-class Stopped(Silent):
+class StoppedNode(Silent):
     """The node has stopped after a signal."""
 
     peer: str
@@ -77,7 +77,7 @@ class Stopped(Silent):
 class Log:
     """The node's log: text on stderr, or JSON lines on stdout."""
 
-    def __init__(self, *, as_json: bool, background: Background | None = None) -> None:
+    def __init__(self, *, as_json: bool, background: BackgroundNode | None = None) -> None:
         self.as_json = as_json
         self.background = background
 
@@ -93,13 +93,13 @@ class Log:
 
     def install(self) -> None:
         """Route the warnings of the `wetware` logger to this log."""
-        handler = _Warnings(self)
+        handler = _WarningHandler(self)
         logger = logging.getLogger("wetware")
         logger.addHandler(handler)
         logger.propagate = False
 
 
-class _Warnings(logging.Handler):
+class _WarningHandler(logging.Handler):
     def __init__(self, log: Log) -> None:
         super().__init__(logging.WARNING)
         self._log = log
@@ -109,7 +109,7 @@ class _Warnings(logging.Handler):
         self._log.say("warning", message, message=message)
 
 
-class _Entry(Kind):
+class _MetaParamType(Kind):
     name = "key=value"
 
     def read(self, text: str) -> str:
@@ -138,7 +138,7 @@ class _Entry(Kind):
 )
 @click.option(
     "--meta",
-    type=_Entry(),
+    type=_MetaParamType(),
     multiple=True,
     metavar="KEY=VALUE",
     help="Label the node with metadata, for use with --where. Repeatable.",
@@ -217,7 +217,9 @@ class _Entry(Kind):
 @click.option("--detach", "-d", is_flag=True, help="Run in the background and print the peer id.")
 @json_option
 @click.pass_context
-def start(ctx: click.Context, /, *, detach: bool, log_format: str, **options: Any) -> Stopped | Detached:
+def start(
+    ctx: click.Context, /, *, detach: bool, log_format: str, **options: Any
+) -> StoppedNode | DetachedNode:
     """Start a node, and run it until it is stopped with SIGTERM, Ctrl-C or `ww stop`.
 
     Without a cluster key, the node accepts only the current user on this machine. With one (see `ww cluster
@@ -226,18 +228,18 @@ def start(ctx: click.Context, /, *, detach: bool, log_format: str, **options: An
     os.environ["WW_HINTS_FOR"] = "cluster"
     background = None
     if detach:
-        from wetware.cli.background import Detached
+        from wetware.cli.background import DetachedNode
         from wetware.cli.background import detach as fork
 
         forked = fork()
-        if isinstance(forked, Detached):
+        if isinstance(forked, DetachedNode):
             return forked
         background = forked
     if log_format == "json":
         ctx.meta[JSON] = True
     log = Log(as_json=bool(ctx.meta.get(JSON)), background=background)
     log.install()
-    http, tcp = network_given(options)
+    http, tcp = pop_network_options(options)
     stopped = asyncio.run(_serve(log, http=http, tcp=tcp, **options))
     if background is not None:
         ctx.meta[JSON] = False  # already logged, and the log may contain only events
@@ -267,10 +269,10 @@ async def _serve(
     blobs: Path | None,
     blob_space: int | None,
     grace: float,
-) -> Stopped:
+) -> StoppedNode:
     from wetware import Node
-    from wetware.cli.loop_errors import LoopErrors, raise_open_files
-    from wetware.cli.membership_log import tell
+    from wetware.cli.loop_errors import LoopErrorHandler, raise_open_files
+    from wetware.cli.membership_log import log_membership_events
     from wetware.cli.policy_file import PolicyFile
     from wetware.cluster.keys.key_paths import load_ring
     from wetware.cluster_node import Cluster
@@ -279,15 +281,15 @@ async def _serve(
     def warn(message: str) -> None:
         log.say("warning", message, message=message)
 
-    asyncio.get_running_loop().set_exception_handler(LoopErrors(warn, raise_open_files()))
-    key_path = ring_path(cluster_key)
+    asyncio.get_running_loop().set_exception_handler(LoopErrorHandler(warn, raise_open_files()))
+    key_path = find_cluster_key_file(cluster_key)
     ring = None if key_path is None else load_ring(key_path)
     policy_file = None if policy is None else PolicyFile(policy)
     rules = None if policy_file is None else policy_file.load()
-    directories = _volumes(volumes, [kept for kept in (data, key_path, policy, blobs) if kept])
+    directories = _parse_volumes(volumes, [kept for kept in (data, key_path, policy, blobs) if kept])
     with _node_key(data) as key:
         stop: asyncio.Future[signal.Signals] = asyncio.get_running_loop().create_future()
-        with _signals(stop, grace):
+        with _handle_signals(stop, grace):
             async with (
                 Node(
                     compile_seconds=compile_time,
@@ -319,16 +321,16 @@ async def _serve(
                     names = [entry[5:] for entry in cluster.meta if entry.startswith("name=")]
                     log.background.started(str(cluster.me), str(cluster.address), names)
                 guard_imports()
-                _say_started(log, cluster, ring)
-                tell_service_manager("READY=1", f"STATUS={cluster.me} listens on {cluster.address}")
-                async with _metrics(log, metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
-                    watching = [tasks.create_task(tell(log.say, cluster))]
+                _log_started(log, cluster, ring)
+                notify_service_manager("READY=1", f"STATUS={cluster.me} listens on {cluster.address}")
+                async with _serve_metrics(log, metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
+                    watching = [tasks.create_task(log_membership_events(log.say, cluster))]
                     if key_path is not None:
-                        watching.append(tasks.create_task(_follow_key(log, cluster, key_path)))
+                        watching.append(tasks.create_task(_watch_key_file(log, cluster, key_path)))
                     if policy_file is not None:
                         watching.append(tasks.create_task(policy_file.follow(cluster.use_policy, log.say)))
                     received = await stop
-                    tell_service_manager("STOPPING=1")
+                    notify_service_manager("STOPPING=1")
                     log.say(
                         "stopping", f"{received.name}: ending processes and leaving", signal=received.name
                     )
@@ -336,14 +338,14 @@ async def _serve(
                     for task in watching:
                         task.cancel()
             log.say("stopped", "stopped", peer=str(cluster.me))
-    return Stopped(str(cluster.me), received.name)
+    return StoppedNode(str(cluster.me), received.name)
 
 
-def _say_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
+def _log_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
     if ring is None:
         reach = "for this user on this machine only, because there is no cluster key"
     else:
-        reach = f"for all who hold the cluster key {ring.keys[0].id.hex()}"
+        reach = f"for anyone with the cluster key {ring.keys[0].id.hex()}"
     log.say(
         "started",
         f"{cluster.me} listens on {cluster.address} {reach}",
@@ -357,7 +359,7 @@ def _say_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
     )
 
 
-async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
+async def _watch_key_file(log: Log, cluster: Cluster, path: Path) -> None:
     """Reload the cluster key file when it changes, so that key rotation needs no restart."""
     from wetware.cluster.keys.key_paths import load_ring
 
@@ -387,7 +389,7 @@ async def _follow_key(log: Log, cluster: Cluster, path: Path) -> None:
 
 
 @contextlib.contextmanager
-def _signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
+def _handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
     """Handle the signals: the first sets `stop`, and the second ends this process immediately."""
     loop = asyncio.get_running_loop()
 
@@ -428,7 +430,7 @@ def _node_key(data: Path | None) -> Any:
         yield key
 
 
-def _volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
+def _parse_volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
     """Parse `NAME=DIR` pairs. Raises `CommandError` if a volume would expose the node's own files."""
     from wetware.base.private_directory import overlap
 
@@ -445,7 +447,7 @@ def _volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
 
 
 @contextlib.asynccontextmanager
-async def _metrics(
+async def _serve_metrics(
     log: Log, address: str | None, node: Node, cluster: Cluster, stop: asyncio.Future[signal.Signals]
 ) -> AsyncIterator[None]:
     """Serve metrics and health checks at `address`, if it is given."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from wetware.cluster.net.runtime_directory import Entry
 
-__all__ = ["Stopped", "stop"]
+__all__ = ["StoppedNodes", "stop"]
 
 _POLL_INTERVAL_SECONDS = 0.05
 """How often to check whether the nodes have exited."""
@@ -38,7 +38,7 @@ Without a minimum, `ww stop b` could stop any node whose id starts with "b" whil
 
 
 @dataclass(frozen=True, slots=True)
-class Stopped(Silent):
+class StoppedNodes(Silent):
     """The peer ids of the stopped nodes."""
 
     peers: Sequence[str]
@@ -61,7 +61,7 @@ class Stopped(Silent):
 )
 @ns_option
 @json_option
-def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> Stopped:
+def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> StoppedNodes:
     """Stop your nodes on this machine. NODE can be omitted if only one is running.
 
     Each node ends its processes, notifies clients that are waiting for them, and leaves the cluster.
@@ -84,7 +84,7 @@ def stop(*, nodes: tuple[str, ...], everyone: bool, timeout: float, ns: str) -> 
                 hint="run `ww stop` again to stop a node immediately",
             )
         time.sleep(_POLL_INTERVAL_SECONDS)
-    return Stopped([str(entry.peer) for entry in chosen])
+    return StoppedNodes([str(entry.peer) for entry in chosen])
 
 
 def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: bool, ns: str) -> list[Entry]:
@@ -112,7 +112,7 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
         if len(by_prefix) == 1 and len(name) >= _MIN_PREFIX_LENGTH:
             row = by_prefix[0]
         else:
-            row = find_node(name, _rows_of_cluster(ns) or rows, min_prefix=_MIN_PREFIX_LENGTH)
+            row = find_node(name, _list_cluster_nodes(ns) or rows, min_prefix=_MIN_PREFIX_LENGTH)
         if row.peer not in here:
             raise CommandError(
                 f"{name} runs on another machine, {row.host}, or for another user",
@@ -123,7 +123,7 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
     return list(found.values())
 
 
-def _rows_of_cluster(ns: str) -> list[NodeRow]:
+def _list_cluster_nodes(ns: str) -> list[NodeRow]:
     """Return the cluster's nodes as seen by a local node, or an empty list if none responds."""
     from wetware.cli.fleet import fleet
 

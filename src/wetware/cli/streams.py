@@ -21,12 +21,12 @@ if TYPE_CHECKING:
 
     from wetware.cli.terminal import EscapeFilter
 
-__all__ = ["MAX_LINE_BYTES", "Destination", "filtered", "put"]
+__all__ = ["MAX_LINE_BYTES", "Destination", "escape_filter_for", "put"]
 
 MAX_LINE_BYTES: Final = 16 << 10
 
 
-def filtered(stream: BinaryIO) -> EscapeFilter | None:
+def escape_filter_for(stream: BinaryIO) -> EscapeFilter | None:
     """Return an escape filter if the stream is a terminal or another character device, else None."""
     try:
         if not stat.S_ISCHR(os.fstat(stream.fileno()).st_mode):
@@ -63,32 +63,32 @@ class Destination:
         label: the prefix for each line; empty if there is only one program.
     """
 
-    __slots__ = ("_clean", "_label", "_rest", "_stream")
+    __slots__ = ("_filter", "_label", "_partial_line", "_stream")
 
     def __init__(self, stream: BinaryIO, *, raw: bool = False, label: str = "") -> None:
         self._stream = stream
-        self._clean = None if raw else filtered(stream)
+        self._filter = None if raw else escape_filter_for(stream)
         self._label = label.encode()
-        self._rest = b""
+        self._partial_line = b""
 
     def write(self, content: bytes) -> None:
         """Write the next chunk of output."""
-        if self._clean is not None:
-            content = self._clean.feed(content)
+        if self._filter is not None:
+            content = self._filter.feed(content)
         if self._label:
-            *lines, self._rest = (self._rest + content).split(b"\n")
+            *lines, self._partial_line = (self._partial_line + content).split(b"\n")
             content = b"".join([self._label + line + b"\n" for line in lines])
-            if len(self._rest) > MAX_LINE_BYTES:
-                content += self._label + self._rest + b"\n"
-                self._rest = b""
+            if len(self._partial_line) > MAX_LINE_BYTES:
+                content += self._label + self._partial_line + b"\n"
+                self._partial_line = b""
         put(self._stream, content)
 
     def close(self) -> None:
         """Write any buffered output."""
-        rest = b"" if self._clean is None else self._clean.close()
-        self._rest += rest if self._label else b""
-        if self._rest:
-            rest = self._label + self._rest + b"\n"
+        rest = b"" if self._filter is None else self._filter.close()
+        self._partial_line += rest if self._label else b""
+        if self._partial_line:
+            rest = self._label + self._partial_line + b"\n"
         if rest:
             put(self._stream, rest)
-        self._rest = b""
+        self._partial_line = b""

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = ["exit_code", "install"]
 
 EXIT_TIMEOUT_SECONDS: Final = 5.0
-_received: list[int] = []
+_received_signals: list[int] = []
 
 
 def install() -> None:
@@ -32,19 +32,19 @@ def install() -> None:
         for name in ("SIGTERM", "SIGHUP"):
             number = getattr(signal, name, None)
             if number is not None and signal.getsignal(number) is signal.SIG_DFL:
-                signal.signal(number, _receive)
+                signal.signal(number, _handle_signal)
 
 
 def exit_code(interrupted: int) -> int:
     """Return 128 plus the number of the signal received here, or `interrupted` if there was none."""
-    return 128 + _received[0] if _received else interrupted
+    return 128 + _received_signals[0] if _received_signals else interrupted
 
 
-def _receive(number: int, frame: FrameType | None) -> None:
-    if not _received:
+def _handle_signal(number: int, frame: FrameType | None) -> None:
+    if not _received_signals:
         import threading
 
-        _received.append(number)
+        _received_signals.append(number)
         timer = threading.Timer(EXIT_TIMEOUT_SECONDS, os._exit, (128 + number,))
         timer.daemon = True
         timer.start()

@@ -22,11 +22,11 @@ from wetware.cli.results import Block, Table, Text, counted
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    from wetware.cli.fleet import Fleet, Unreachable
+    from wetware.cli.fleet import Fleet, UnreachableNode
     from wetware.cli.nodes import NodeRow, Target
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["Shares", "Usage", "below", "shares", "top"]
+__all__ = ["CpuSample", "Usage", "process_subtree", "shares", "top"]
 
 MIN_INTERVAL_SECONDS = 0.1
 MAX_ROWS = 20
@@ -42,7 +42,7 @@ class Usage:
 
 
 @dataclass(frozen=True, slots=True)
-class Shares:
+class CpuSample:
     """One sample of the cluster's CPU usage.
 
     Attributes:
@@ -55,7 +55,7 @@ class Shares:
     usages: Sequence[Usage]
     short: Mapping[str, str]
     nodes: int
-    silent: Sequence[Unreachable]
+    silent: Sequence[UnreachableNode]
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -121,7 +121,7 @@ def shares(
     return sorted(usages, key=lambda usage: (-usage.share, usage.row.peer, usage.info.pid))
 
 
-def below(infos: Iterable[ProcessInfo], pid: int) -> list[ProcessInfo]:
+def process_subtree(infos: Iterable[ProcessInfo], pid: int) -> list[ProcessInfo]:
     """Return a process and all its descendants."""
     infos = list(infos)
     within = {pid}
@@ -154,7 +154,7 @@ def top(
     once: bool,
     where: tuple[str, ...],
     **options: Any,
-) -> Shares:
+) -> CpuSample:
     """Show the busiest processes of the cluster, or PID and its descendants, until Ctrl-C."""
     once = once or bool(ctx.meta.get(JSON)) or not sys.stdout.isatty()
     return asyncio.run(_watch(target, max(interval, MIN_INTERVAL_SECONDS), once, where, options))
@@ -162,7 +162,7 @@ def top(
 
 async def _watch(
     target: Target | None, interval: float, once: bool, where: tuple[str, ...], options: dict[str, Any]
-) -> Shares:
+) -> CpuSample:
     from wetware.cli.fleet import fleet
     from wetware.cli.render import show
 
@@ -192,8 +192,8 @@ def _sample(
     before: Mapping[str, Sequence[ProcessInfo]],
     after: Mapping[str, Sequence[ProcessInfo]],
     passed: float,
-    silent: Sequence[Unreachable],
-) -> Shares:
+    silent: Sequence[UnreachableNode],
+) -> CpuSample:
     if target is not None:
-        after = {peer: below(infos, target.pid) for peer, infos in after.items()}
-    return Shares(shares(rows, before, after, passed), cluster.short, len(rows), silent)
+        after = {peer: process_subtree(infos, target.pid) for peer, infos in after.items()}
+    return CpuSample(shares(rows, before, after, passed), cluster.short, len(rows), silent)

@@ -15,9 +15,9 @@ from wetware.base.units import format_duration
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.function_table import FunctionTable, WrittenSoFar
+from wetware.cli.function_table import FunctionTable, PartialOutput
 from wetware.cli.joining import client_options, connected
-from wetware.cli.ps import created
+from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
 from wetware.cli.results import Block, Table, Text, counted
@@ -32,7 +32,18 @@ if TYPE_CHECKING:
     from wetware.work.core.waiting import Waiting
     from wetware.work.jobs import JobResult, Jobs, JobState
 
-__all__ = ["Again", "Output", "Queues", "States", "logs", "ls", "retry", "rm", "why_it_waits", "work"]
+__all__ = [
+    "JobList",
+    "Output",
+    "Queues",
+    "RetryResult",
+    "describe_waiting",
+    "logs",
+    "ls",
+    "retry",
+    "rm",
+    "work",
+]
 
 
 class _Commands(LazyGroup):
@@ -104,11 +115,13 @@ class Queues:
         return {"queues": {name: dict(count) for name, count in self.queues.items()}}
 
 
-def why_it_waits(job: JobState) -> str:
+def describe_waiting(job: JobState) -> str:
     """Return why a job has not started, and since when it has been waiting."""
-    reasons = [f"{each} (since {created(each.since)})" if each.since else str(each) for each in job.waiting]
+    reasons = [
+        f"{each} (since {format_timestamp(each.since)})" if each.since else str(each) for each in job.waiting
+    ]
     if time.time() < job.due < time.time() + 1e10:  # a later date could not be formatted
-        reasons.insert(0, f"{'next attempt' if job.begun else 'not before'} {created(job.due)}")
+        reasons.insert(0, f"{'next attempt' if job.begun else 'not before'} {format_timestamp(job.due)}")
     return "; ".join(reasons)
 
 
@@ -117,7 +130,7 @@ def _describe_times(times: Times) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class States:
+class JobList:
     """The jobs of a queue, and its schedules."""
 
     jobs: Sequence[JobState]
@@ -133,13 +146,20 @@ class States:
     def blocks(self) -> Sequence[Block]:
         """Return the table."""
         rows = [
-            (job.key, job.state, str(job.begun), why_it_waits(job) if job.reason is None else str(job.reason))
+            (
+                job.key,
+                job.state,
+                str(job.begun),
+                describe_waiting(job) if job.reason is None else str(job.reason),
+            )
             for job in self.jobs
         ]
         jobs = Table("jobs", ("key", "state", "tries", "end"), rows)
         if not self.schedules:
             return [jobs]
-        times = [(key, _describe_times(each), created(each.due)) for key, each in self.schedules.items()]
+        times = [
+            (key, _describe_times(each), format_timestamp(each.due)) for key, each in self.schedules.items()
+        ]
         held = [Text(f"{each.task} waits: {each}") for each in self.waiting if each.task.startswith(EVERY)]
         return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
 
@@ -169,20 +189,20 @@ class States:
 @click.argument("queue", required=False)
 @client_options
 @json_option
-def ls(*, queue: str | None, **options: Any) -> Queues | States | FunctionTable:
+def ls(*, queue: str | None, **options: Any) -> Queues | JobList | FunctionTable:
     """List the queues of this account, or the jobs of QUEUE.
 
     The queue `functions` lists durable functions.
     """
 
-    async def fetch() -> Queues | States | FunctionTable:
+    async def fetch() -> Queues | JobList | FunctionTable:
         async with connected(reconnect=True, **options) as client:
             if queue == FUNCTIONS and (functions := [each async for each in client.functions.states()]):
                 return FunctionTable(functions)
             if queue is not None:
                 jobs = await client.jobs(queue)
                 await _note_if_missing(client, queue)
-                return States(
+                return JobList(
                     [state async for state in jobs.states()], await jobs.schedules(), await jobs.waiting()
                 )
             found = {}
@@ -232,20 +252,20 @@ class Output:
 @click.argument("key")
 @client_options
 @json_option
-def logs(*, queue: str, key: str, **options: Any) -> Output | WrittenSoFar:
+def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
     """Show the tail of stdout and stderr from the last attempt of job KEY, once the job has finished."""
 
-    async def fetch() -> JobResult | WrittenSoFar | None:
+    async def fetch() -> JobResult | PartialOutput | None:
         async with connected(reconnect=True, **options) as client:
             if queue == FUNCTIONS:
                 if (written := await client.functions.output(key)) is not None:
-                    return WrittenSoFar(*written)
+                    return PartialOutput(*written)
                 if (result := await client.functions.result(key)) is not None:
                     return result
             return await (await client.jobs(queue)).result(key)
 
     result = asyncio.run(fetch())
-    if isinstance(result, WrittenSoFar):
+    if isinstance(result, PartialOutput):
         return result
     if result is None:
         raise CommandError(
@@ -257,7 +277,7 @@ def logs(*, queue: str, key: str, **options: Any) -> Output | WrittenSoFar:
 
 
 @dataclass(frozen=True, slots=True)
-class Again:
+class RetryResult:
     """The number of jobs that are retried."""
 
     count: int
@@ -282,17 +302,17 @@ class Again:
 @click.argument("keys", metavar="[KEY]...", nargs=-1)
 @client_options
 @json_option
-def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> Again:
+def retry(*, queue: str, keys: tuple[str, ...], **options: Any) -> RetryResult:
     """Retry the failed jobs with these keys, or all failed jobs. This resets their attempt counts."""
 
-    async def fetch() -> Again:
+    async def fetch() -> RetryResult:
         async with _jobs(queue, options) as jobs:
-            return Again(await jobs.retry(*keys))
+            return RetryResult(await jobs.retry(*keys))
 
     return asyncio.run(fetch())
 
 
-class Removed(Removal):
+class RemovedJobs(Removal):
     """The result of `ww job rm`: the removed jobs, and the keys that were not found."""
 
     KEY = "removed"
@@ -310,12 +330,12 @@ class Removed(Removal):
 )
 @client_options
 @json_option
-def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -> Removed:
+def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -> RemovedJobs:
     """Remove jobs and their results. Running jobs are stopped."""
     if bool(keys) == everything:
-        raise click.UsageError("give either job keys or --all")
+        raise click.UsageError("specify either job keys or --all, but not both")
 
-    async def remove() -> Removed:
+    async def remove() -> RemovedJobs:
         async with connected(reconnect=True, **options) as client:
             jobs: Any = await client.jobs(queue)
             await _note_if_missing(client, queue)
@@ -326,9 +346,9 @@ def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -
                 existing = {state.name async for state in jobs.states()}
             if everything:
                 await (jobs.clear() if functions is None else functions.remove(*existing))
-                return Removed(sorted(existing), [])
+                return RemovedJobs(sorted(existing), [])
             await jobs.remove(*keys)
-            return Removed(
+            return RemovedJobs(
                 [key for key in keys if key in existing], [key for key in keys if key not in existing]
             )
 

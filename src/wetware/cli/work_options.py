@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from wetware.cli.command_error import CommandError
-from wetware.cli.durable_capabilities import capabilities_given, capability_option
+from wetware.cli.durable_capabilities import capability_option, parse_capability_options
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.network import headers_by_host
 from wetware.cli.options import (
     GRANT,
     VOLUME,
-    environment_given,
     environment_options,
     limit_options,
     limits_of,
+    pop_environment_options,
 )
 
 if TYPE_CHECKING:
@@ -27,7 +27,14 @@ if TYPE_CHECKING:
 
     from wetware.cluster_client import ClusterClient
 
-__all__ = ["file_option", "files_given", "read_input", "resource_options", "resources_given", "secret_option"]
+__all__ = [
+    "file_option",
+    "pop_resource_options",
+    "read_file_options",
+    "read_input",
+    "resource_options",
+    "secret_option",
+]
 __all__ += ["source_options", "source_spec"]
 
 F = TypeVar("F", bound="Callable[..., Any]")
@@ -76,7 +83,7 @@ _RESOURCE_OPTIONS = (
 
 
 def resource_options(command: F) -> F:
-    """Add the options that all kinds of work share. `resources_given` reads them."""
+    """Add the options that all kinds of work share. `pop_resource_options` reads them."""
     for option in reversed(_RESOURCE_OPTIONS):
         command = option(command)
     return command
@@ -98,7 +105,7 @@ def read_input(name: str) -> bytes:
         raise CommandError(f"cannot read {name}: {error.strerror}", exit_code=ExitCode.NOT_FOUND) from None
 
 
-def files_given(paths: Sequence[str]) -> dict[str, bytes]:
+def read_file_options(paths: Sequence[str]) -> dict[str, bytes]:
     """Return the contents of the `--file` options, by file name."""
     files = {Path(path).name: read_input(path) for path in paths}
     if len(files) < len(paths):
@@ -106,7 +113,7 @@ def files_given(paths: Sequence[str]) -> dict[str, bytes]:
     return files
 
 
-async def resources_given(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
+async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
     """Build the spec for the resource and secret options, and upload the `--dir` directories.
 
     The options are removed from `given`.
@@ -117,21 +124,25 @@ async def resources_given(client: ClusterClient, given: dict[str, Any]) -> dict[
     access, dirs = ClientAccess(client), dict[str, Any]()
     for volume in given.pop("volumes"):
         if volume.inside or volume.writable:
-            raise click.UsageError("durable work mounts only whole volumes: use --volume VOLUME[:GUEST]")
+            raise click.UsageError(
+                "--volume cannot have a subdirectory or :rw here: use --volume VOLUME[:GUEST]"
+            )
         dirs[volume.guest] = volume.volume
     for grant in given.pop("directories"):
         if grant.writable:
-            raise click.UsageError("an uploaded directory is read-only: use --dir HOST[:GUEST]")
+            raise click.UsageError(
+                "an uploaded directory is read-only, so :rw is not allowed: use --dir HOST[:GUEST]"
+            )
         dirs[grant.guest] = await access.blobs(partial(Blobs.put, content=grant.host, pin=False))
     spec = {
-        **await capabilities_given(client, given.pop("capability")),
-        "env": environment_given(given),
+        **await parse_capability_options(client, given.pop("capability")),
+        "env": pop_environment_options(given),
         "dirs": dirs,
         "network": given.pop("network"),
     }
     if secrets := given.pop("secrets", ()):
         if not all("=" in text for text in secrets):
-            raise click.UsageError("--secret takes VARIABLE=NAME, such as MAIL_TOKEN=mail")
+            raise click.UsageError("invalid --secret: use VARIABLE=NAME, such as MAIL_TOKEN=mail")
         spec["secrets"] = dict(text.split("=", 1) for text in secrets)
     if headers := given.pop("http_secret"):
         spec["secret_headers"] = headers_by_host(headers, "NAME")
@@ -140,6 +151,6 @@ async def resources_given(client: ClusterClient, given: dict[str, Any]) -> dict[
 
 async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
     """Build the spec for `source_options`, omitting empty values. `given` must contain no other options."""
-    spec = {"files": files_given(given.pop("files")), "packages": list(given.pop("packages"))}
-    found = {**spec, **await resources_given(client, given), "limits": limits_of(given)}
+    spec = {"files": read_file_options(given.pop("files")), "packages": list(given.pop("packages"))}
+    found = {**spec, **await pop_resource_options(client, given), "limits": limits_of(given)}
     return {name: value for name, value in found.items() if value}

@@ -11,14 +11,14 @@ from wetware.errors import WetwareError
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["hold_for", "holds_in", "key_owner"]
+__all__ = ["hold_for", "key_owner", "parse_holds"]
 
-_OWNED: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANTS}(\w{{46,}})/")
+_OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANTS}(\w{{46,}})/")
 
 
 def key_owner(key: str) -> str:
     """Return the account that owns a work, secret or tenant key. Return "" for a shared key."""
-    found = _OWNED.match(key)
+    found = _OWNED_KEY_PATTERN.match(key)
     return "" if found is None else found[1] or found[2]
 
 
@@ -28,7 +28,7 @@ def hold_for(key: str, writer: str) -> Hold:
     return Hold(owner or writer, "named", private=bool(owner))
 
 
-def holds_in(key: str, record: bytes) -> list[tuple[BlobCid, Hold]]:
+def parse_holds(key: str, record: bytes) -> list[tuple[BlobCid, Hold]]:
     """Parse a key's blob reference record (see `named_blobs.py`). Invalid lines are skipped."""
     holds = []
     for line in record.decode(errors="replace").splitlines():

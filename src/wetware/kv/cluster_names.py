@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 __all__ = ["ClusterNames"]
 
 RECORDS: Final = ".ww/names/"
-_DELETED: Final = b"deleted"
+_TOMBSTONE: Final = b"deleted"
 _LEASE_SECONDS: Final = 10.0
 """How long a node's names stay registered after the node becomes unreachable."""
 _RETRY_INTERVAL_SECONDS: Final = 1.0
@@ -78,14 +78,14 @@ class ClusterNames:
     def __init__(self, node: NodeStore[Any], store: ClusterStore) -> None:
         self._node = node
         self._store = store
-        store.named = self._named
+        store.named = self._local_capability
         self._local: dict[int, _LocalEntry] = {}
         self._records: dict[str, _Record] = {}
         self._ahead: dict[str, int] = {}
         """The versions of names that were read before their events arrived."""
-        self._followed = 0  # the revision up to which all events were applied
+        self._applied_revision = 0  # the revision up to which all events were applied
         self._lease = 0
-        self._granting = asyncio.Lock()
+        self._lease_lock = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
         self._run(self._follow())
 
@@ -102,7 +102,7 @@ class ClusterNames:
             await asyncio.wait(self._tasks)
 
     # --- capabilities held by this node
-    def _named(self, number: int) -> Client:
+    def _local_capability(self, number: int) -> Client:
         local = self._local.get(number)
         if local is None:
             raise RemoteError("this node no longer holds that capability: look up the name again")
@@ -134,7 +134,7 @@ class ClusterNames:
     async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
         value = {RECORDS + name: self._value(number)}
         for attempt in range(2):
-            async with self._granting:
+            async with self._lease_lock:
                 if not self._lease:
                     self._lease = await self._store.grant(Lease(_LEASE_SECONDS, self._store.service.home))
                 lease = self._lease
@@ -158,8 +158,8 @@ class ClusterNames:
 
     async def _delete(self, name: str) -> None:
         key = RECORDS + name
-        committed = await self._store.commit(Transaction(puts={key: _DELETED}))
-        self._apply(name, _DELETED, committed.revision)
+        committed = await self._store.commit(Transaction(puts={key: _TOMBSTONE}))
+        self._apply(name, _TOMBSTONE, committed.revision)
         self._ahead[name] = committed.revision
         await self._store.commit(Transaction({key: committed.revision}, {}, (key,)))
 
@@ -207,13 +207,13 @@ class ClusterNames:
         """
         if name not in self._records:
             return
-        since = max(self._records[name].version, self._followed)
+        since = max(self._records[name].version, self._applied_revision)
         with contextlib.suppress(CompactedError, TimeoutError):
             async with asyncio.timeout(_REPLAY_TIMEOUT_SECONDS):
                 while name in self._records and since < revision:
                     events, since = await self._store.events(RECORDS + name, since)
                     for key, value, version in events:
-                        seen = max(self._ahead.get(name, 0), self._followed)
+                        seen = max(self._ahead.get(name, 0), self._applied_revision)
                         if key == RECORDS + name and version > seen:
                             self._apply(name, value, version)
                             self._ahead[name] = version
@@ -242,7 +242,7 @@ class ClusterNames:
                 if version > self._ahead.get(name, 0):
                     self._apply(name, value, version)
             self._ahead = {name: version for name, version in self._ahead.items() if version > since}
-            self._followed = since
+            self._applied_revision = since
 
     def _apply(self, name: str, value: bytes | None, version: int) -> None:
         """Update an entry of this node's table to match its record."""
@@ -265,14 +265,14 @@ class ClusterNames:
                     table.set(name, local.capability, local.quota)
             except WetwareError as error:
                 log.warning("cannot add the cluster-wide name %s on this node: %s", name, error)
-        elif value == _DELETED:
+        elif value == _TOMBSTONE:
             self._records.pop(name, None)
             table.delete(name)
         elif value is None and old is not None:
             del self._records[name]
             local = self._local.get(old.place.number)
             if local is not None and not is_lost(local.capability):
-                self._run(self._set_again(name, local))
+                self._run(self._reregister(name, local))
             if table.version(name):
                 table.lose(name, table.get(name)[0])
         else:
@@ -281,7 +281,7 @@ class ClusterNames:
             self._local.pop(old.place.number, None)
         self._node.told(name)
 
-    async def _set_again(self, name: str, local: _LocalEntry) -> None:
+    async def _reregister(self, name: str, local: _LocalEntry) -> None:
         with contextlib.suppress(WetwareError):
             if not await self.set(name, local.capability, local.quota, expected=0):
                 log.info("the name %s now belongs to another provider", name)

@@ -244,7 +244,7 @@ class ClusterStore:
                     await self.own.opened()
 
     # --- routing
-    async def _reach(self) -> Engine:
+    async def _select_engine(self) -> Engine:
         """Return the engine for a request. The route is cached for `_POLL_INTERVAL_SECONDS`."""
         now = asyncio.get_running_loop().time()
         engine = self._cached_engine(now)
@@ -255,7 +255,7 @@ class ClusterStore:
 
     async def engine(self) -> Engine:
         """Return the engine that serves this node: its replica, other nodes, or etcd."""
-        return await self._reach()
+        return await self._select_engine()
 
     async def replica_member(self) -> Member:
         """Return a node that has a replica. Raises `BrokenError` if none can be reached."""
@@ -340,7 +340,7 @@ class ClusterStore:
         started = loop.time()
         while True:
             try:
-                engine = await self._reach()
+                engine = await self._select_engine()
                 self._check_majority()
                 return await self._await_response(request(engine))
             except (BrokenError, ClosedError) as error:
@@ -353,7 +353,7 @@ class ClusterStore:
         loop = asyncio.get_running_loop()
         end = loop.time() + QUORUM_WAIT_SECONDS
         while True:
-            engine = await self._reach()
+            engine = await self._select_engine()
             try:
                 self._check_majority()
                 break
@@ -496,4 +496,4 @@ class ClusterStore:
 
 
 def _unknown_name(number: int) -> Client:
-    raise RemoteError(f"this node holds no capability with the number {number} under a cluster-wide name")
+    raise RemoteError(f"this node has no cluster-wide capability with the number {number}")

@@ -34,12 +34,12 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-__all__ = ["CopyDirectory", "Identity", "new_member", "new_store", "new_token"]
+__all__ = ["CopyDirectory", "Identity", "new_member_id", "new_store_id", "new_token"]
 
 _HEADER: Final = "wetware store 1"
 
 
-def new_store() -> str:
+def new_store_id() -> str:
     """Generate the id of a new store."""
     return secrets.token_hex(8)
 
@@ -49,7 +49,7 @@ def new_token() -> str:
     return secrets.token_hex(8)
 
 
-def new_member() -> int:
+def new_member_id() -> int:
     """Generate a member id. It is random, because no node knows all earlier members."""
     return secrets.randbits(62) + 1
 
@@ -89,7 +89,7 @@ class CopyDirectory:
         path = self._path / "identity"
         if not path.exists():
             if (self._path / "log").exists():  # `begin` would delete it
-                raise self._damaged(f"{path} is missing")
+                raise self._damage_error(f"{path} is missing")
             return None
         try:
             header, *lines = read_private(path).decode(errors="replace").splitlines()
@@ -99,9 +99,11 @@ class CopyDirectory:
             replaced = tuple(fields.get("replaced", "").split())
             return Identity(fields["store"], int(fields["member"]), fields["founder"] == "yes", replaced)
         except (KeyError, ValueError):
-            raise self._damaged(f"{path} is damaged, or was written by a newer version of wetware") from None
+            raise self._damage_error(
+                f"{path} is damaged, or was written by a newer version of wetware"
+            ) from None
 
-    def _damaged(self, problem: str) -> LocalError:
+    def _damage_error(self, problem: str) -> LocalError:
         return LocalError(
             f"{problem}: move {self._path} away and start the node again. It then gets a new replica from "
             "the other nodes; if there are none, restore a backup"
@@ -148,7 +150,7 @@ class CopyDirectory:
         try:
             return decode(read_private(path, 1 << 20)) if path.exists() else {}
         except RemoteError:
-            raise self._damaged(f"{path} is damaged") from None
+            raise self._damage_error(f"{path} is damaged") from None
 
     def save_history(self, history: History) -> None:
         """Write the history durably. Raises `LocalError` on failure."""
@@ -187,9 +189,9 @@ class CopyDirectory:
     def log(self) -> DurableLog:
         """Open the Raft log. Raises `LocalError` if it is damaged, and the errors of `DurableLog.open`."""
         if self.history() and not (self._path / "log").exists():  # a founder would start over, empty
-            raise self._damaged(f"{self._path / 'log'} is missing")
+            raise self._damage_error(f"{self._path / 'log'} is missing")
         try:
             return DurableLog.open(self._path / "log")
         except CorruptLogError as error:
             file = self._path / "log" / error.file
-            raise self._damaged(f"{file} is damaged at byte {error.offset} ({error.reason})") from None
+            raise self._damage_error(f"{file} is damaged at byte {error.offset} ({error.reason})") from None

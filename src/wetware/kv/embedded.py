@@ -20,12 +20,12 @@ from wetware.kv.core.entries import (
     NewerEntryError,
     apply,
     commit_entry,
-    done_at,
     end_entry,
     grant_entry,
     outcome_of,
     read_snapshot,
     snapshot_parts,
+    success_revision,
 )
 from wetware.kv.core.keyspace import Keyspace
 from wetware.raft.core import NOBODY, EntryType, Snapshot
@@ -52,10 +52,10 @@ if TYPE_CHECKING:
 
     Render = Callable[[Answer], dict[str, Any]]
 
-__all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "describe_failure", "founding_content"]
+__all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "describe_failure", "encode_initial_snapshot"]
 
-_DONE: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
-_NOTHING_FOUND: Final = bytes(8)
+_SUCCESS_PREFIX: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
+_SUCCESS_SUFFIX: Final = bytes(8)
 """The constant bytes that precede and follow the revision in a `Store.CommitResults` message."""
 
 
@@ -115,12 +115,12 @@ class _Machine:
         self._wake_watchers()
 
 
-def founding_content(state: State) -> bytes:
+def encode_initial_snapshot(state: State) -> bytes:
     """Encode a state as the `content` of a new store."""
     return b"".join([snapshot_head(Sessions()), *snapshot_parts(state)])
 
 
-def _first_written(log: Log) -> int:
+def _first_write_index(log: Log) -> int:
     """Return the index of the first log entry that may have changed the store; 0 if there is none."""
     index, last = log.first_index(), log.last_index()
     while index <= last:
@@ -148,8 +148,8 @@ class CommitAnswer(DeferredAnswer):
     def set_result(self, value: Answer) -> None:
         """Respond to the call. A successful commit uses a prebuilt message, which is faster."""
         self.latency.observe(perf_counter() - self.started)
-        if value.verdict is Verdict.DONE and (revision := done_at(value.result)) is not None:
-            self._context.finish(MessageBuilder(_DONE + revision + _NOTHING_FOUND), None)
+        if value.verdict is Verdict.DONE and (revision := success_revision(value.result)) is not None:
+            self._context.finish(MessageBuilder(_SUCCESS_PREFIX + revision + _SUCCESS_SUFFIX), None)
         else:
             super().set_result(value)
 
@@ -206,7 +206,7 @@ class EmbeddedEngine:
             step = log.prepare(snapshot=Snapshot.founding((member,), data=content))
             log.flush(step)
             log.adopt(step)
-        self._written = _first_written(log)
+        self._first_write_index_at_start = _first_write_index(log)
         self.node = RaftNode(member, lookup, machine=self._machine, store=log, options=options)
 
     @property
@@ -222,7 +222,7 @@ class EmbeddedEngine:
     @property
     def empty(self) -> bool:
         """Whether the store has never been written to. Logged but uncommitted entries count as writes."""
-        return not self.keyspace.revision and self.node.status().applied >= self._written
+        return not self.keyspace.revision and self.node.status().applied >= self._first_write_index_at_start
 
     async def start(self) -> None:
         """Start the member, and return once it has loaded its snapshot or has failed."""

@@ -78,20 +78,22 @@ class Leader:
         self, store: str, engine: EmbeddedEngine, neighbours: Neighbours, history: Callable[[], History]
     ) -> None:
         self._history = history
-        self._arrived: dict[str, float] = {}
-        self._refused: dict[str, float] = {}
+        self._arrival_times: dict[str, float] = {}
+        self._join_refusals: dict[str, float] = {}
         self._store = store
         self._engine = engine
         self._neighbours = neighbours
         self._silent_since: dict[int, float] = {}
-        self._homes: dict[str, asyncio.Task[None]] = {}
+        self._home_watchers: dict[str, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
         """Manage membership and leases whenever this member is the leader, until cancelled."""
         try:
             while True:
                 now = asyncio.get_running_loop().time()
-                self._arrived = {peer: self._arrived.get(peer, now) for peer in self._neighbours.copies()}
+                self._arrival_times = {
+                    peer: self._arrival_times.get(peer, now) for peer in self._neighbours.copies()
+                }
                 if self._engine.node.member.leads():
                     self._watch_homes()
                     try:
@@ -106,9 +108,9 @@ class Leader:
             self._stop_watching_homes()
 
     def _stop_watching_homes(self) -> None:
-        for task in self._homes.values():
+        for task in self._home_watchers.values():
             task.cancel()
-        self._homes.clear()
+        self._home_watchers.clear()
 
     # --- membership
     async def _change_group(self) -> None:
@@ -119,7 +121,7 @@ class Leader:
         self._silent_since = {m: self._silent_since.get(m, now) for m in members - living}
         silent = {member: now - since for member, since in self._silent_since.items()}
         free = [peer for peer, copy in copies.items() if copy.member not in status.voters]
-        newest = max((self._arrived.get(peer, now) for peer in free), default=None)
+        newest = max((self._arrival_times.get(peer, now) for peer in free), default=None)
         for member, since in self._silent_since.items():
             replaceable = newest is not None and newest > since - _DETECTION_SECONDS
             if (replaceable and now - since >= REPLACE_AFTER_SECONDS) or await self._was_wiped(
@@ -130,17 +132,19 @@ class Leader:
                     now - group.LOST_AFTER_SECONDS
                 )  # still lost once its replacement votes
         # A node that refuses to join must not block the others.
-        self._refused = {peer: at for peer, at in self._refused.items() if now - at < _JOIN_BACKOFF_SECONDS}
-        copies = {peer: copy for peer, copy in copies.items() if peer not in self._refused}
+        self._join_refusals = {
+            peer: at for peer, at in self._join_refusals.items() if now - at < _JOIN_BACKOFF_SECONDS
+        }
+        copies = {peer: copy for peer, copy in copies.items() if peer not in self._join_refusals}
         zones = self._neighbours.zones()
         change = next_change(self._store, status.voters, status.learners, copies, silent, zones)
         if change is None:
             return
         if change.goal == "learner":
-            self._refused[change.peer] = now
+            self._join_refusals[change.peer] = now
             joining = await self._neighbours.member(change.peer)
             number = (await joining.join(store=self._store)).member
-            del self._refused[change.peer]
+            del self._join_refusals[change.peer]
             self._neighbours.heard(change.peer, Copy(self._store, number, self._engine.empty))
             await self._engine.node.add(number, voter=False)
         elif change.goal == "voter":
@@ -160,13 +164,13 @@ class Leader:
     # --- leases
     def _watch_homes(self) -> None:
         homes = {lease.home for lease in self._engine.keyspace.leases.values()}
-        for home in homes - self._homes.keys():
+        for home in homes - self._home_watchers.keys():
             task = asyncio.create_task(self._watch(home), name=f"leases of {home}")
-            self._homes[home] = task
+            self._home_watchers[home] = task
             task.add_done_callback(partial(self._forget_home, home))
 
     def _forget_home(self, home: str, _task: asyncio.Task[None]) -> None:
-        self._homes.pop(home, None)
+        self._home_watchers.pop(home, None)
 
     async def _watch(self, home: str) -> None:
         """Monitor the home node of leases, and end the leases when it dies or they expire (invariant 2)."""

@@ -26,8 +26,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
-from wetware.kv.blob_owners import hold_for, holds_in
-from wetware.kv.core.group import LARGE_CLUSTER_NODES, MORE_VOTERS, VOTERS, Copy
+from wetware.kv.blob_owners import hold_for, parse_holds
+from wetware.kv.core.group import LARGE_CLUSTER_NODES, LARGE_CLUSTER_VOTERS, VOTERS, Copy
 from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import UNCLAIMED, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
@@ -72,11 +72,11 @@ class NamedBlobs:
         self._blobs = blobs
         self._store = store
         self._neighbours: StoreNeighbours | None = None
-        self._wanted = asyncio.Event()
-        self._fetched_as: Copy | None = None
-        self._seen: dict[str, float] = {}
-        self._unnamed: dict[tuple[BlobCid, Hold], float] = {}
-        self._was_named: set[BlobCid] = set()
+        self._scan_requested = asyncio.Event()
+        self._caught_up_replica: Copy | None = None
+        self._last_seen: dict[str, float] = {}
+        self._unreferenced_since: dict[tuple[BlobCid, Hold], float] = {}
+        self._previously_referenced: set[BlobCid] = set()
         self._committed: set[tuple[BlobCid, Hold]] = set()  # seen named, with no write under way since
         self._following: asyncio.Task[None] | None = None
 
@@ -96,12 +96,12 @@ class NamedBlobs:
         holds = {key: hold_for(key, writer) for key in keys}
         lines: dict[Hold, bytes] = {}
         for hold in set(holds.values()):
-            named = [each for cid in found if (each := await self._permitted(cid, hold, writer))]
-            await asyncio.gather(*(self._copy(*each, limited=bool(writer)) for each in named))
+            named = [each for cid in found if (each := await self._authorize_hold(cid, hold, writer))]
+            await asyncio.gather(*(self._replicate(*each, limited=bool(writer)) for each in named))
             lines[hold] = "\n".join(f"{cid} {each.owner}".rstrip() for cid, each in named).encode()
         return {RECORDS + key: lines[hold] for key, hold in holds.items()}
 
-    async def _permitted(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
+    async def _authorize_hold(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
         """Check that a hold may be placed on a blob, and return the blob with its hold.
 
         Returns None if the node itself is writing and must omit this blob.
@@ -117,7 +117,7 @@ class NamedBlobs:
             raise BrokenError(f"no reachable node has the blob {cid}: send it again")
         return None  # the node copied the CID from a record that the account can forge
 
-    async def _copy(self, cid: BlobCid, hold: Hold, *, limited: bool) -> None:
+    async def _replicate(self, cid: BlobCid, hold: Hold, *, limited: bool) -> None:
         if self._neighbours is None:
             await self.keep(cid, hold, limited=limited)
             return
@@ -156,7 +156,7 @@ class NamedBlobs:
         """
         fetcher = await self._blobs.opened()
         limit = self._blobs.rights_of(hold.owner).limit if limited else None
-        self._unnamed.pop((cid, hold), None)  # a new value is about to name it
+        self._unreferenced_since.pop((cid, hold), None)  # a new value is about to name it
         self._committed.discard((cid, hold))
         await fetcher.fetch(cid, pin=partial(fetcher.store.hold, hold=hold, limit=limit), private=True)
 
@@ -164,7 +164,7 @@ class NamedBlobs:
         """Fetch a blob from a backup, and replicate it like a newly referenced blob."""
         fetcher = await self._blobs.opened()
         await fetcher.fetch(cid, source, pin=partial(fetcher.store.hold, hold=hold, limit=None), private=True)
-        await self._copy(cid, hold, limited=False)
+        await self._replicate(cid, hold, limited=False)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
         """Release an account's holds on a blob at once, unless it is a saved session."""
@@ -203,9 +203,9 @@ class NamedBlobs:
 
     async def caught_up(self) -> bool:
         """Wait briefly for this voter to try fetching all referenced blobs, and return whether it has."""
-        self._wanted.set()
+        self._scan_requested.set()
         for _ in range(20):
-            if self._fetched_as == self._store.copy:
+            if self._caught_up_replica == self._store.copy:
                 return True
             await asyncio.sleep(0.05)
         return False
@@ -214,8 +214,8 @@ class NamedBlobs:
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(SCAN_INTERVAL_SECONDS):
-                    await self._wanted.wait()
-            self._wanted.clear()
+                    await self._scan_requested.wait()
+            self._scan_requested.clear()
             try:
                 await self._scan()
             except (WetwareError, OSError) as error:
@@ -226,16 +226,16 @@ class NamedBlobs:
         copies, now = self._neighbours.copies(), asyncio.get_running_loop().time()
         if self._neighbours.me not in copies or not any(copy.store for copy in copies.values()):
             return  # this node has no data directory, or there is no store yet
-        self._seen.update(dict.fromkeys(copies, now))
-        self._seen = {peer: at for peer, at in self._seen.items() if now - at < NODE_LOST_SECONDS}
-        named = await self._named()
+        self._last_seen.update(dict.fromkeys(copies, now))
+        self._last_seen = {peer: at for peer, at in self._last_seen.items() if now - at < NODE_LOST_SECONDS}
+        named = await self._referenced_blobs()
         voters, mine = await self._store.voters(), set()
         for cid in named:
-            candidates, wanted = _candidates(cid, self._seen, voters)
+            candidates, wanted = _candidates(cid, self._last_seen, voters)
             if self._neighbours.me in candidates[:wanted]:
                 mine.add(cid)
         fetcher = await self._blobs.opened()
-        held = await asyncio.to_thread(_named_holds, fetcher.store)
+        held = await asyncio.to_thread(_reference_holds, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
         for cid in mine | {cid for cid, _ in held if cid in named}:
             try:
@@ -243,17 +243,21 @@ class NamedBlobs:
                     if cid in mine or (cid, hold) not in held:
                         await self.keep(cid, hold)
             except (WetwareError, OSError) as error:
-                log.warning("this node could not get the blob %s, which the store names: %s", cid, error)
+                log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
         self._committed = {
             (cid, hold) for cid, hold in held if (cid, hold) in self._committed or hold in named.get(cid, ())
         }
         if self._neighbours.me in voters:
-            self._fetched_as = copies[self._neighbours.me]
+            self._caught_up_replica = copies[self._neighbours.me]
         unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
-        self._unnamed = {each: self._unnamed.get(each, now) for each in unnamed}
-        for (cid, hold), since in list(self._unnamed.items()):
+        self._unreferenced_since = {each: self._unreferenced_since.get(each, now) for each in unnamed}
+        for (cid, hold), since in list(self._unreferenced_since.items()):
             # A replaced state of a function is never read again, and `keep` may just have pinned it again.
-            replaced = cid in self._was_named and cid not in named and await _is_session(fetcher.store, cid)
+            replaced = (
+                cid in self._previously_referenced
+                and cid not in named
+                and await _is_session(fetcher.store, cid)
+            )
             delay = (
                 RELEASE_DELAY_SECONDS
                 if hold.owner and (cid, hold) in self._committed
@@ -262,12 +266,12 @@ class NamedBlobs:
             if (replaced or now - since >= min(delay, UNNAMED_RETENTION_SECONDS)) and (
                 cid,
                 hold,
-            ) in self._unnamed:
+            ) in self._unreferenced_since:
                 release = fetcher.store.discard if hold.private and hold.owner else fetcher.store.release
                 await asyncio.to_thread(release, cid, hold.__eq__)
-        self._was_named = set(named)
+        self._previously_referenced = set(named)
 
-    async def _named(self) -> dict[BlobCid, set[Hold]]:
+    async def _referenced_blobs(self) -> dict[BlobCid, set[Hold]]:
         """Return the referenced blobs with their holds, and delete outdated reference records."""
         named: dict[BlobCid, set[Hold]] = {}
         after, more = "", True
@@ -278,7 +282,7 @@ class NamedBlobs:
             for record, key in zip(records, keys, strict=True):
                 after = record.key
                 if versions.get(key) == record.version:
-                    for cid, hold in holds_in(key, record.value):
+                    for cid, hold in parse_holds(key, record.value):
                         named.setdefault(cid, set()).add(hold)
                 else:
                     gone = Transaction({record.key: record.version}, {}, (record.key,))
@@ -289,7 +293,7 @@ class NamedBlobs:
 def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
     """Return the candidate nodes for a blob, voters first, and the desired number of replicas."""
     candidates = sorted(order(cid, peers), key=lambda peer: peer not in voters)
-    wanted = max(len(voters), MORE_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else VOTERS)
+    wanted = max(len(voters), LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else VOTERS)
     return candidates, min(wanted, len(candidates))
 
 
@@ -297,5 +301,5 @@ async def _is_session(store: BlobStore, cid: BlobCid) -> bool:
     return cid.hex in await asyncio.to_thread(store.sessions)
 
 
-def _named_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
+def _reference_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
     return {(cid, hold) for cid, holds in store.held() for hold in holds if hold.kind == "named"}

@@ -29,7 +29,7 @@ class Operations:
     def __init__(self, store: ClusterStore, neighbours: StoreNeighbours) -> None:
         self._store = store
         self._neighbours = neighbours
-        self._ready_as: int | None = None
+        self._ready_member_id: int | None = None
 
     def report(self) -> dict[str, Any]:
         """Describe this node's replica; the result of `Member.report`."""
@@ -195,10 +195,10 @@ class Operations:
         """
         copy, own = self._store.copy, self._store.own
         if failure := own.failure:
-            self._ready_as = None
+            self._ready_member_id = None
             return failure
         # Readiness is not withdrawn with the quorum: programs still run, and load balancers need the node.
-        if copy is None or copy.store == ETCD or self._ready_as == copy.member:
+        if copy is None or copy.store == ETCD or self._ready_member_id == copy.member:
             return ""
         try:
             async with asyncio.timeout(READY_TIMEOUT_SECONDS):
@@ -229,5 +229,5 @@ class Operations:
             change = next_change(store, voters, learners, copies, lost)
             if change is not None and change.goal != "gone":
                 return "this node is joining the store"
-        self._ready_as = copy.member
+        self._ready_member_id = copy.member
         return ""

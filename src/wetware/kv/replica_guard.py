@@ -79,9 +79,9 @@ class ReplicaGuard:
         self._directory, self._neighbours = directory, neighbours
         self.history = directory.history()
         self.conflicts: dict[str, set[int]] = {}
-        self._informed: set[tuple[str, int]] = set()  # replicas that know this history
-        self._linked: set[str] = set()
-        self._writing = asyncio.Lock()
+        self._synced_replicas: set[tuple[str, int]] = set()  # replicas that know this history
+        self._linked_peers: set[str] = set()
+        self._history_lock = asyncio.Lock()
         self._checkpoint = asyncio.get_running_loop().time(), engine.node.status().last_index
         self._no_quorum_since: float | None = None
         mine = self.history.get(identity.member, Lineage())
@@ -98,7 +98,7 @@ class ReplicaGuard:
     async def receive(self, peer: str, member: int, data: bytes) -> bool:
         """Merge the history of another replica; return False if it conflicts with this one."""
         theirs = decode(data)
-        async with self._writing:
+        async with self._history_lock:
             if forked := forks(self.history, theirs) | ({member} & {self._identity.member}):
                 if peer not in self.conflicts:
                     log.warning("%s", self.describe(peer))
@@ -153,13 +153,13 @@ class ReplicaGuard:
         peer = min(peers, key=lambda each: (each in self.conflicts, each != known))
         if not await self._compare(peer, member):
             raise BrokenError(self.describe(peer))
-        self._linked.add(peer)
+        self._linked_peers.add(peer)
         return (await (await neighbours.member(peer)).raft(store=store, member=self._identity.member)).raft
 
     @property
     def has_revoked_link(self) -> bool:
         """Whether Raft is connected to a node that the policy no longer admits."""
-        return not self._linked.isdisjoint(self._neighbours.ignored())
+        return not self._linked_peers.isdisjoint(self._neighbours.ignored())
 
     async def quorum_at(self, peer: str) -> Quorum | None:
         """Return the Raft group's state at a node, or None if that node cannot confirm a quorum."""
@@ -173,11 +173,11 @@ class ReplicaGuard:
                 )
         return None
 
-    async def _inform(self, peer: str, member: int) -> None:
+    async def _sync_history(self, peer: str, member: int) -> None:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
                 if await asyncio.shield(self._compare_quietly(peer, member)):
-                    self._informed.add((peer, member))
+                    self._synced_replicas.add((peer, member))
 
     async def _compare_quietly(self, peer: str, member: int) -> bool:
         try:
@@ -193,11 +193,15 @@ class ReplicaGuard:
         last = node.status().last_index
         at, index = self._checkpoint
         if others and last != index and now - at >= CHECKPOINT_INTERVAL_SECONDS and node.id in self.history:
-            async with self._writing:  # exposes copies that were taken while the node ran
+            async with self._history_lock:  # exposes copies that were taken while the node ran
                 await self._save(self.history | {node.id: self.history[node.id].checkpointed()})
-            self._checkpoint, self._informed = (now, last), set()
-        self._informed = {each for each in self._informed & others.items() if each[0] not in self.conflicts}
-        await asyncio.gather(*(self._inform(*each) for each in others.items() if each not in self._informed))
+            self._checkpoint, self._synced_replicas = (now, last), set()
+        self._synced_replicas = {
+            each for each in self._synced_replicas & others.items() if each[0] not in self.conflicts
+        }
+        await asyncio.gather(
+            *(self._sync_history(*each) for each in others.items() if each not in self._synced_replicas)
+        )
         self.conflicts = {peer: forked for peer, forked in self.conflicts.items() if peer in others}
         if node.lost_entries:
             return Verdict("it is an old copy: it lacks entries that it had acknowledged")
@@ -207,9 +211,9 @@ class ReplicaGuard:
         if not others or (self._engine.is_led and not self.conflicts and node.id in node.status().voters):
             self._no_quorum_since = None
             return None
-        return await self._judge(others, now)
+        return await self._decide_verdict(others, now)
 
-    async def _judge(self, others: dict[str, int], now: float) -> Verdict | None:
+    async def _decide_verdict(self, others: dict[str, int], now: float) -> Verdict | None:
         """Decide whether this replica must be set aside because of a conflict (invariant 2) or a removal."""
         me, member = self._neighbours.me, self._identity.member
         mine = await self.quorum_at(me)
@@ -224,7 +228,7 @@ class ReplicaGuard:
                 if (
                     member not in theirs.members
                     and status.last_index
-                    and (peer, others[peer]) in self._informed
+                    and (peer, others[peer]) in self._synced_replicas
                 ):
                     return Verdict("", peer)
                 continue

@@ -115,7 +115,7 @@ class StoreService(Generic[K]):
         self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
-        self._ending: set[asyncio.Task[None]] = set()
+        self._lease_end_tasks: set[asyncio.Task[None]] = set()
         self._usages: dict[str, Usage] = {}
         self._waiting: list[Token] = []
         self._checking: asyncio.Task[None] | None = None
@@ -124,7 +124,7 @@ class StoreService(Generic[K]):
         """Stop all background tasks: usage tracking, quorum checks and the ending of leases."""
         if self._checking is not None:
             self._checking.cancel()
-        for task in self._ending:
+        for task in self._lease_end_tasks:
             task.cancel()
         for usage in list(self._usages.values()):
             usage.close()
@@ -166,7 +166,7 @@ class StoreService(Generic[K]):
             parts.append(own)
         if not parts:
             return None
-        rules = [_rule(part) for part in parts]
+        rules = [_parse_rule(part) for part in parts]
         return StoreHandle(self, self.handle(account, grant.limits.store).holder, rules=tuple(rules))
 
     def own(self, prefix: str, account: K | None = None, admit: Admit | None = None) -> StoreHandle:
@@ -229,8 +229,8 @@ class StoreService(Generic[K]):
     def end_soon(self, lease: int) -> None:
         """End a lease in the background, after its holder has released it or disconnected."""
         task = asyncio.get_running_loop().create_task(self._end(lease), name=f"end of lease {lease}")
-        self._ending.add(task)
-        task.add_done_callback(self._ending.discard)
+        self._lease_end_tasks.add(task)
+        task.add_done_callback(self._lease_end_tasks.discard)
 
     async def _end(self, lease: int) -> None:
         # A lease does not expire while its node is alive: without retries, a lock would stay held.
@@ -252,7 +252,7 @@ class _Rule(NamedTuple):
     write: bool = True
 
 
-def _rule(part: str) -> _Rule:
+def _parse_rule(part: str) -> _Rule:
     """Parse the suffix of a `store:` grant: `PREFIX`, `read` or `read:PREFIX`."""
     kind, _, prefix = part.partition(":")
     return _Rule(prefix, write=False) if kind == "read" else _Rule(part)
@@ -265,7 +265,7 @@ class StoreHandle(Store_Server):
         holder: the account.
     """
 
-    __slots__ = ("_prefix", "_readable", "_rules", "_service", "_whole", "_writable", "holder")
+    __slots__ = ("_prefix", "_readable", "_rules", "_sees_internal_keys", "_service", "_writable", "holder")
 
     def __init__(
         self,
@@ -282,12 +282,14 @@ class StoreHandle(Store_Server):
         self._rules = rules
         self._readable = tuple(rule.prefix for rule in rules)
         self._writable = tuple(rule.prefix for rule in rules if rule.write)
-        self._whole = whole
+        self._sees_internal_keys = whole
 
     def narrowed(self, prefix: str = "", *, write: bool = True) -> StoreHandle:
         """Return a handle restricted to `prefix`. It never has more rights than this handle."""
         rules = tuple(_Rule(rule.prefix, write=write and rule.write) for rule in self._rules)
-        return StoreHandle(self._service, self.holder, self._prefix + prefix, rules, whole=self._whole)
+        return StoreHandle(
+            self._service, self.holder, self._prefix + prefix, rules, whole=self._sees_internal_keys
+        )
 
     def _engine(self, keys: Iterable[str], *, write: bool = False) -> Engine:
         """Return the engine. Raises `RemoteError` if this handle may not access these keys or prefixes."""
@@ -304,7 +306,7 @@ class StoreHandle(Store_Server):
         return self._service.engine()
 
     def _is_visible(self, key: str) -> bool:
-        return self._whole or not key.startswith(_INTERNAL_PREFIXES)
+        return self._sees_internal_keys or not key.startswith(_INTERNAL_PREFIXES)
 
     # --- reading
     async def get(self, *, keys: Sequence[str], context: Any) -> Any:
@@ -419,7 +421,7 @@ class StoreHandle(Store_Server):
     def _operations(self, *, write: bool) -> Operations:
         self._engine([""], write=write)
         if self._prefix:
-            raise RemoteError("a handle for a part of the store cannot see or change the store's members")
+            raise RemoteError("cannot see or change the store's members through a handle with a key prefix")
         if self._service.operations is None:
             raise LocalError("the store has no members: this node is not in a cluster")
         return self._service.operations

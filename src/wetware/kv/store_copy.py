@@ -19,12 +19,12 @@ import logging
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
-from wetware.kv.copy_directory import CopyDirectory, Identity, new_member, new_store
+from wetware.kv.copy_directory import CopyDirectory, Identity, new_member_id, new_store_id
 from wetware.kv.core.group import Copy, must_yield
 from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS, RECORD_UNTIL_SECONDS, inherit
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.transaction import VERSION_GAP
-from wetware.kv.embedded import EmbeddedEngine, describe_failure, founding_content
+from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
 from wetware.kv.leader import Leader
 from wetware.kv.replica_guard import ReplicaGuard, Verdict
 
@@ -62,13 +62,13 @@ class LocalReplica:
         self.divergences = 0
         self.abandoned_revision = 0
         self._upgraded = False
-        self._once_granted: set[int] = set()
-        self._inherited: dict[int, str] = {}
+        self._ever_granted_members: set[int] = set()
+        self._inherited_voters: dict[int, str] = {}
         self._closed_state = Copy()
         self._directory = None if data is None else CopyDirectory(data)
         self._identity: Identity | None = None
         self._known_store = "" if self._directory is None else self._directory.known()
-        self._opening = asyncio.Lock()  # without it, two concurrent calls would create two stores
+        self._open_lock = asyncio.Lock()  # without it, two concurrent calls would create two stores
         self._neighbours: StoreNeighbours | None = None
         self._leading: asyncio.Task[None] | None = None
         self._opened_at = 0.0  # limits how often a failing replica is reopened
@@ -133,7 +133,7 @@ class LocalReplica:
     def problems(self) -> list[str]:
         """Return the replica's problems that need an operator's attention."""
         aside = {} if self._directory is None else self._directory.set_aside()
-        found = [_set_aside(path, reason) for path, reason in aside.items()]
+        found = [_set_aside_message(path, reason) for path, reason in aside.items()]
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
         return [self.failure, *found] if self.failure else found
@@ -176,7 +176,7 @@ class LocalReplica:
         """
         assert self._directory is not None, "only nodes with a data directory open a replica"
         had_replica = self._identity is not None
-        async with self._opening:
+        async with self._open_lock:
             if self.failure and asyncio.get_running_loop().time() - self._opened_at >= REOPEN_AFTER_SECONDS:
                 log.warning("%s", self.failure)
                 await self.close()
@@ -188,7 +188,7 @@ class LocalReplica:
                     if had_replica:  # it was set aside while this call waited: do not create a second store
                         raise BrokenError("this node is rejoining the store: try again")
                     self._check_no_known_store()
-                    identity = Identity(new_store(), new_member(), founder=True)
+                    identity = Identity(new_store_id(), new_member_id(), founder=True)
                     self._directory.begin(identity)
                 await self._open(identity)
             assert self.engine is not None, "it was opened"
@@ -205,7 +205,7 @@ class LocalReplica:
         )
         await engine.start()
         self._identity, self.engine = identity, engine
-        self._inherited = self._directory.inherited_voters()
+        self._inherited_voters = self._directory.inherited_voters()
         self._opened_at = asyncio.get_running_loop().time()
         self._start_cluster_tasks()
 
@@ -224,21 +224,21 @@ class LocalReplica:
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
             store, voters = self._identity.store, self.engine.node.status().voters
             self._neighbours.inherited = {
-                peer: (store, member) for member, peer in self._inherited.items() if member in voters
+                peer: (store, member) for member, peer in self._inherited_voters.items() if member in voters
             }
 
     def _record_inherited(self, store: str, neighbours: StoreNeighbours) -> None:
         recording = self._upgraded and RECORD_FROM_SECONDS <= neighbours.uptime <= RECORD_UNTIL_SECONDS
-        if self._directory is None or self.engine is None or not (recording or self._inherited):
+        if self._directory is None or self.engine is None or not (recording or self._inherited_voters):
             return
-        previous, claims, granted = self._inherited, neighbours.claims(store), neighbours.granted()
+        previous, claims, granted = self._inherited_voters, neighbours.claims(store), neighbours.granted()
         # Otherwise a voter whose grant is revoked within the recording period would be inherited.
-        self._once_granted |= {member for peer, member in claims.items() if peer in granted}
-        voters = {*self.engine.node.status().voters} - self._once_granted if recording else ()
-        self._inherited = inherit(previous, voters, claims, granted)
+        self._ever_granted_members |= {member for peer, member in claims.items() if peer in granted}
+        voters = {*self.engine.node.status().voters} - self._ever_granted_members if recording else ()
+        self._inherited_voters = inherit(previous, voters, claims, granted)
         self._admit_inherited()
-        if self._inherited != previous:
-            self._directory.save_inherited_voters(self._inherited)
+        if self._inherited_voters != previous:
+            self._directory.save_inherited_voters(self._inherited_voters)
 
     async def recover(self, content: bytes = b"") -> str:
         """Start a new store with the data of this node's replica, and return the new store's id.
@@ -248,17 +248,17 @@ class LocalReplica:
         Raises:
             LocalError: this node has no replica, and other nodes may have one.
         """
-        async with self._opening:
+        async with self._open_lock:
             engine, old = self.engine, self._identity
             if self._directory is None or (old is None and not self._known_store):
-                raise LocalError("no reachable node has a replica of the store: start one that has")
+                raise LocalError("no reachable node has a replica of the store: start a node with a replica")
             await self.close()
             if not content and engine is not None:
                 engine.keyspace.skip(VERSION_GAP)  # only now: the old group must never see these revisions
                 content = await engine.content()
-            content = content or founding_content(State(VERSION_GAP, 0, {}, {}, (VERSION_GAP, [])))
+            content = content or encode_initial_snapshot(State(VERSION_GAP, 0, {}, {}, (VERSION_GAP, [])))
             replaced = (self._known_store,) if old is None else (*old.replaced, old.store)
-            identity = Identity(new_store(), new_member(), founder=True, replaced=replaced)
+            identity = Identity(new_store_id(), new_member_id(), founder=True, replaced=replaced)
             self._directory.begin(identity)
             self._directory.remember("")
             self._known_store = ""
@@ -274,13 +274,13 @@ class LocalReplica:
         """
         if self._directory is None:
             raise RemoteError("this node has no data directory, so it cannot hold a replica")
-        async with self._opening:
+        async with self._open_lock:
             copy = self.state
             # Also for the same store: the caller may be an old copy. `check` decides what is set aside.
             if copy is not None and not copy.empty:
-                raise RemoteError(f"this node already has data of the store {copy.store[:8]}")
+                raise RemoteError(f"this node already has a non-empty replica of the store {copy.store[:8]}")
             await self.close()
-            identity = Identity(store, new_member(), founder=False)
+            identity = Identity(store, new_member_id(), founder=False)
             self._directory.begin(identity)
             await self._open(identity)
         return identity.member
@@ -292,7 +292,7 @@ class LocalReplica:
             return
         self._record_inherited(mine.store, neighbours)
         if guard.has_revoked_link:
-            await self._close_for(guard, None)
+            await self._apply_verdict(guard, None)
             return
         for peer, other in neighbours.copies().items():
             if other.store and other.store != mine.store:
@@ -300,16 +300,16 @@ class LocalReplica:
                     theirs = await neighbours.copy(peer)
                     mine = self.state or mine  # a write may have arrived meanwhile
                     if must_yield(mine, *theirs):
-                        log.warning("this node's store is replaced by that of %s", peer)
+                        log.warning("this node's store is being replaced by the store of node %s", peer)
                         reason = f"the store was replaced by that of {peer}, which may lack its last writes"
-                        await self._close_for(guard, Verdict("" if mine.empty else reason))
+                        await self._apply_verdict(guard, Verdict("" if mine.empty else reason))
                         return
         if (verdict := await guard.check()) is not None:
-            await self._close_for(guard, verdict)
+            await self._apply_verdict(guard, verdict)
 
-    async def _close_for(self, guard: ReplicaGuard, verdict: Verdict | None) -> None:
+    async def _apply_verdict(self, guard: ReplicaGuard, verdict: Verdict | None) -> None:
         """Close the replica. Then set it aside if `verdict` still applies, and otherwise reopen it."""
-        async with self._opening:
+        async with self._open_lock:
             engine, identity = self.engine, self._identity
             if self.guard is not guard or engine is None or identity is None:
                 return
@@ -322,7 +322,7 @@ class LocalReplica:
             if verdict.reason:
                 space = engine.keyspace
                 reason = f"{verdict.reason} (version {space.revision}, {len(space)} keys)"
-                log.warning("%s", _set_aside(self._directory.put_aside(reason), reason))
+                log.warning("%s", _set_aside_message(self._directory.put_aside(reason), reason))
                 self.divergences += 1
                 status = engine.node.status()  # each entry that it has not applied may be one more revision
                 self.abandoned_revision = space.revision + max(status.last_index - status.applied, 0)
@@ -332,5 +332,5 @@ class LocalReplica:
             self._neighbours.announce()
 
 
-def _set_aside(path: str, reason: str) -> str:
+def _set_aside_message(path: str, reason: str) -> str:
     return f"a replica of the store was set aside in {path}: {reason}. Delete it once you have checked it"

@@ -69,7 +69,7 @@ class StoreNeighbours:
         self._peers = peers
         self._all_records = records
         self._admits = admits
-        self._logged: set[str] = set()
+        self._logged_problems: set[str] = set()
         self.inherited: Mapping[str, tuple[str, int]] = {}
         """The voters that are admitted without the `peering` grant: (store id, member id) by peer id."""
         self.me = peers.me.text
@@ -77,9 +77,9 @@ class StoreNeighbours:
         self.ns = ns
         self.announce = announce
         self._joined = self._changed = asyncio.get_running_loop().time()
-        self._known: frozenset[str] = frozenset()
-        self._reached: set[str] = set()
-        self._reported: dict[str, tuple[Copy, float]] = {}
+        self._known_peers: frozenset[str] = frozenset()
+        self._reached_peers: set[str] = set()
+        self._reported_states: dict[str, tuple[Copy, float]] = {}
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
     def _records(self) -> list[Record]:
@@ -136,16 +136,16 @@ class StoreNeighbours:
     def log_policy_problems(self) -> None:
         """Log the policy problems that are new since the last call."""
         problems = set(self.policy_problems())
-        for problem in sorted(problems - self._logged):
+        for problem in sorted(problems - self._logged_problems):
             log.warning("%s", problem)
-        self._logged = problems
+        self._logged_problems = problems
 
     def discovery_settled(self) -> bool:
         """Return whether discovery has settled, so that this node may create a store."""
         now = asyncio.get_running_loop().time()
         known = frozenset(record.beat.peer.text for record in self._records())
-        if known != self._known:
-            self._known, self._changed = known, now
+        if known != self._known_peers:
+            self._known_peers, self._changed = known, now
         return now - self._changed >= SETTLE_SECONDS or now - self._joined >= DISCOVERY_TIMEOUT_SECONDS
 
     def copies(self) -> Mapping[str, Copy]:
@@ -153,9 +153,9 @@ class StoreNeighbours:
         reported = {record.beat.peer.text: Copy.of(record.beat.meta) for record in self._records()}
         found = {peer: copy for peer, copy in reported.items() if copy is not None}
         now = asyncio.get_running_loop().time()
-        for peer, (copy, at) in list(self._reported.items()):
+        for peer, (copy, at) in list(self._reported_states.items()):
             if peer not in found or found[peer].member == copy.member or now - at > MAX_HEARTBEAT_LAG_SECONDS:
-                del self._reported[peer]
+                del self._reported_states[peer]
             else:
                 found[peer] = copy
         mine = self._own()
@@ -164,7 +164,7 @@ class StoreNeighbours:
 
     def heard(self, peer: str, copy: Copy) -> None:
         """See `leader.Neighbours`."""
-        self._reported[peer] = copy, asyncio.get_running_loop().time()
+        self._reported_states[peer] = copy, asyncio.get_running_loop().time()
 
     def zones(self) -> Mapping[str, str]:
         """See `leader.Neighbours`."""
@@ -185,12 +185,12 @@ class StoreNeighbours:
         if known is None:
             raise BrokenError(f"{peer} is not in this cluster")
         member = (await (await self._peers.peering(known)).store()).member
-        self._reached.add(peer)
+        self._reached_peers.add(peer)
         return member
 
     def was_reached(self, peer: str) -> bool:
         """See `leader.Neighbours`."""
-        return peer in self._reached
+        return peer in self._reached_peers
 
     async def have_store(self) -> bool:
         """Return whether any other node has a store. This queries the nodes, because heartbeats can lag."""

@@ -104,4 +104,4 @@ def _data(m: Any, s: Segment, p: int, end: int, depth: int) -> bytes:
 
 
 def _duplicate_key_error() -> LocalError:
-    return LocalError("a transaction can name each key only once")
+    return LocalError("duplicate key: a transaction can name each key only once")

@@ -40,11 +40,11 @@ __all__ = ["Usage"]
 
 IDLE_SECONDS: Final = 60.0
 """How long an account's records are still watched after its last write."""
-_NAMED_BLOBS: Final = ".ww/blobs/"
+_BLOB_RECORD_PREFIX: Final = ".ww/blobs/"
 _RETRY_INTERVAL_SECONDS: Final = 1.0
 
 
-class _Held(NamedTuple):
+class _CountedKey(NamedTuple):
     """A key that counts against the account: its size, and the version of its record."""
 
     key: str
@@ -69,11 +69,11 @@ class Usage:
         self._account = account
         self._records = records
         self._on_idle = on_idle
-        self._held: dict[str, _Held] = {}  # by the key of the record
+        self._held: dict[str, _CountedKey] = {}  # by the key of the record
         self._totals: dict[str, int] = {}  # by the prefix of a limit, including writes in progress
         self._loaded: asyncio.Future[int] | None = None
         self._following: asyncio.Task[None] | None = None
-        self._written = 0.0
+        self._last_write_at = 0.0
 
     def close(self) -> None:
         """Stop watching the records."""
@@ -103,10 +103,10 @@ class Usage:
         await self._follow()
         sizes = {key: key_size(key) + len(puts[key]) for key in own} | dict.fromkeys(deletes, 0)
         for key in own if internal else ():  # a value's blob record counts with its key
-            sizes[key] += len(puts.get(_NAMED_BLOBS + key, b""))
-        if self._excess(sizes, limits) is not None:
+            sizes[key] += len(puts.get(_BLOB_RECORD_PREFIX + key, b""))
+        if self._exceeded_limit(sizes, limits) is not None:
             await self._drop_stale()
-            if (excess := self._excess(sizes, limits)) is not None:
+            if (excess := self._exceeded_limit(sizes, limits)) is not None:
                 raise self._limit_error(*excess)
         growth = {key: max(size - self._size(key), 0) for key, size in sizes.items()}
         records = {self._record(key): f"{sizes[key]} {key}".encode() for key in own}
@@ -133,7 +133,9 @@ class Usage:
         held = self._held.get(self._record(key))
         return 0 if held is None else held.size
 
-    def _excess(self, sizes: Mapping[str, int], limits: Mapping[str, int]) -> tuple[str, int, int] | None:
+    def _exceeded_limit(
+        self, sizes: Mapping[str, int], limits: Mapping[str, int]
+    ) -> tuple[str, int, int] | None:
         """Return (prefix, usage, maximum) for the first limit that these writes would exceed, or None."""
         for prefix, maximum in limits.items():
             if prefix not in self._totals:
@@ -166,7 +168,7 @@ class Usage:
         """Delete the records of keys that another account has overwritten or deleted (invariant 3)."""
         left = sorted(self._held.items())
         while left:
-            some, size = dict[str, _Held](), 0
+            some, size = dict[str, _CountedKey](), 0
             while left and len(some) < MAX_KEYS and size < MAX_TRANSACTION:
                 some.update([left.pop()])
                 size += next(reversed(some.values())).size
@@ -189,7 +191,7 @@ class Usage:
     async def _follow(self) -> None:
         """Start watching the records if necessary, and wait until they are loaded."""
         loop = asyncio.get_running_loop()
-        self._written = loop.time()
+        self._last_write_at = loop.time()
         if self._following is None or self._following.done():
             self._loaded = loop.create_future()
             self._following = loop.create_task(self._watch(self._loaded), name="store usage of an account")
@@ -211,7 +213,7 @@ class Usage:
                 except CompactedError:
                     since = None
                 except TimeoutError:
-                    if loop.time() - self._written >= IDLE_SECONDS:
+                    if loop.time() - self._last_write_at >= IDLE_SECONDS:
                         return
                 except WetwareError as error:
                     if not loaded.done():
@@ -256,9 +258,9 @@ class Usage:
             self._add({old.key: -old.size})
         size, _, key = value.decode(errors="replace").partition(" ")
         if size.isdigit():
-            self._held[record] = _Held(key, int(size), version)
+            self._held[record] = _CountedKey(key, int(size), version)
             self._add({key: int(size)})
         elif from_watch:
             self._held.pop(record, None)
         else:
-            self._held[record] = _Held("", 0, version)
+            self._held[record] = _CountedKey("", 0, version)

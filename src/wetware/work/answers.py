@@ -17,13 +17,13 @@ from wetware.work.core.functions import ANSWER, EARLY, FUNCTION, Function, Wait,
 if TYPE_CHECKING:
     from wetware.kv.client import Store
 
-__all__ = ["give_answer", "remove_all"]
+__all__ = ["remove_all", "store_answer"]
 
 MAX_WAITS_AHEAD: Final = 10_000
 """The maximum distance between a function's last known wait number and that of an early answer."""
 
 
-async def give_answer(store: Store, address: str, answer: Any, *, shown: Wait | None = None) -> bool:
+async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait | None = None) -> bool:
     """Store an answer. Return False if its wait is over, has an answer, or belongs to no function.
 
     Args:
@@ -45,7 +45,7 @@ async def give_answer(store: Store, address: str, answer: Any, *, shown: Wait | 
             return False
         early = f"{EARLY}{name}/{function.start_id}/{number}"
         wait = function.asks.get(number)
-        if wait is None and (as_person or not _is_ahead(function, int(number))):
+        if wait is None and (as_person or not _is_future_wait(function, int(number))):
             return False
         if shown is not None and wait is not None and wait[:2] != [shown.to, shown.what]:
             return False  # a repeated turn has replaced the question since it was listed
@@ -61,7 +61,7 @@ async def give_answer(store: Store, address: str, answer: Any, *, shown: Wait | 
     return False
 
 
-def _is_ahead(function: Function, number: int) -> bool:
+def _is_future_wait(function: Function, number: int) -> bool:
     """Return True if the function has not reached the wait with this number yet, but still may."""
     if function.turn and not (function.runtime or function.holder or function.asks):
         return False  # an older node saved it, and did not record which waits are over

@@ -12,7 +12,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
-from wetware.work.answers import give_answer
+from wetware.work.answers import store_answer
 from wetware.work.core.functions import ANSWER, FUNCTION, Function, functions_of, waits_in
 from wetware.work.core.records import WORK, Place
 
@@ -23,13 +23,13 @@ if TYPE_CHECKING:
     from wetware.kv.client import Store
     from wetware.work.core.functions import Wait
 
-__all__ = ["FunctionQuestions", "reaches"]
+__all__ = ["FunctionQuestions", "may_see_questions"]
 
 POLL_INTERVAL_SECONDS: Final = 1.0
 """The minimum time between two listings, each of which reads the records of all functions."""
 
 
-def reaches(policy: Policy, asker: str, recipient: PeerId) -> bool:
+def may_see_questions(policy: Policy, asker: str, recipient: PeerId) -> bool:
     """Return whether `recipient` may see the questions of `asker`. Tenants never see each other's."""
     if asker == str(recipient) or not policy.decide(recipient).tenant:
         return True
@@ -62,7 +62,7 @@ class FunctionQuestions:
         def name_of(asker: str) -> str:
             return next((name for name, peer in policy.names.items() if str(peer) == asker), asker)
 
-        questions = cls(store, lambda asker: reaches(policy, asker, account))
+        questions = cls(store, lambda asker: may_see_questions(policy, asker, account))
         questions.name_of = name_of
         return questions
 
@@ -86,7 +86,7 @@ class FunctionQuestions:
         """Answer a question. Return False if it is no longer open."""
         async for store, wait in self._waits():
             if wait.id == question:
-                return await give_answer(store, wait.address, answer, shown=wait)
+                return await store_answer(store, wait.address, answer, shown=wait)
         return False
 
     async def changed(self) -> None:

@@ -36,11 +36,11 @@ from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.sandbox.function_source import last_function, source_of
 from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.host_objects import exported
-from wetware.work.answers import give_answer, remove_all
+from wetware.work.answers import remove_all, store_answer
 from wetware.work.core.functions import (
     ANSWER,
     ATTEMPTS,
-    BUILT_IN,
+    BUILT_IN_NAMES,
     CANCEL,
     DIGEST,
     EARLY,
@@ -56,13 +56,13 @@ from wetware.work.core.functions import (
     Given,
     State,
 )
-from wetware.work.core.records import has_later_names
+from wetware.work.core.records import needs_newer_node
 from wetware.work.guest_objects import FunctionsObject
 from wetware.work.jobs import JobResult
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
 from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
-from wetware.work.trace_links import submission
+from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -80,7 +80,7 @@ T = TypeVar("T")
 
 MAX_START_BYTES: Final = MAX_TRANSACTION - 8192
 """The maximum size of a function's source, arguments and settings, which one transaction writes."""
-_NEEDS_RUNTIME: Final = re.compile(r"\b(approve|timedelta)\b")
+_NEW_RUNTIME_PATTERN: Final = re.compile(r"\b(approve|timedelta)\b")
 MAX_NAME_LENGTH: Final = 100
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -156,7 +156,7 @@ class Functions:
         """The capability that a guest receives when this object is granted to it; see `FunctionsObject`."""
         return exported(FunctionsObject(self))
 
-    async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
+    async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: request(work.narrowed(f"{FUNCTIONS}/")))
 
     async def start(
@@ -183,13 +183,15 @@ class Functions:
             if spec:
                 raise LocalError(f"{function!r} is a registered function: pass {min(spec)!r} to `register`")
             return await self.start_registered(function, *arguments, name=name)
-        return await self._start(replace(_given(function, spec, "start"), arguments=list(arguments)), name)
+        return await self._start(
+            replace(_build_definition(function, spec, "start"), arguments=list(arguments)), name
+        )
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a registered function. Unlike `start`, this never treats `function` as source code."""
         key = f"{REGISTERED}{function}"
         valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
-        if not valid or (found := await self._ask(lambda store: store.get(key))) is None:
+        if not valid or (found := await self._request(lambda store: store.get(key))) is None:
             raise LocalError(
                 f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
@@ -198,20 +200,20 @@ class Functions:
     async def _start(self, given: Given, name: str) -> str:
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
-        content = _content(given)
+        content = _encode_definition(given)
         self._queue.warn(await self._access.refusal(given.spec))
-        task = Function(started=time.time(), named=has_later_names(given.spec))
-        if "grants" in given.spec or _NEEDS_RUNTIME.search(given.source):
+        task = Function(started=time.time(), named=needs_newer_node(given.spec))
+        if "grants" in given.spec or _NEW_RUNTIME_PATTERN.search(given.source):
             task = replace(task, runtime=RUNTIME, unique=True)  # an older node would fail it
         digest = blake2b(content, digest_size=32).digest()
         absent = {f"{kind}{name}": 0 for kind in (FUNCTION, GIVEN, ENDED)}
         put = {f"{FUNCTION}{name}": task.content(), f"{GIVEN}{name}": content, f"{DIGEST}{name}": digest}
-        with submission(FUNCTIONS, ATTEMPTS, [name]) as links:
+        with trace_submission(FUNCTIONS, ATTEMPTS, [name]) as links:
             write = partial(Store.commit, expect=absent, put=put | links, blobs=blobs_in(given.spec))
-            outcome = await self._ask(write)
+            outcome = await self._request(write)
         if outcome or any(item.value == content for item in outcome.found):
             return name
-        stored = await self._ask(lambda store: store.get(f"{DIGEST}{name}"))
+        stored = await self._request(lambda store: store.get(f"{DIGEST}{name}"))
         if stored is None or stored.value != digest:
             raise LocalError(
                 f"function {name!r} was started with other source, arguments or settings: "
@@ -231,15 +233,15 @@ class Functions:
             name: an identifier; by default, the function's own name.
             **spec: the inputs, rights and limits of each start: see `FunctionSpec`.
         """
-        given = _given(function, spec, "register")
+        given = _build_definition(function, spec, "register")
         name = name or given.name
         if not (str(name).isidentifier() and len(name) <= MAX_NAME_LENGTH):
             raise LocalError(
                 f"invalid name {name!r}: use an identifier of up to {MAX_NAME_LENGTH} characters"
             )
-        put = {f"{REGISTERED}{name}": _content(given)}
+        put = {f"{REGISTERED}{name}": _encode_definition(given)}
         self._queue.warn(await self._access.refusal(given.spec))
-        await self._ask(partial(Store.commit, put=put, blobs=blobs_in(given.spec)))
+        await self._request(partial(Store.commit, put=put, blobs=blobs_in(given.spec)))
         return name
 
     async def registered(self) -> list[str]:
@@ -249,13 +251,13 @@ class Functions:
     async def unregister(self, name: str) -> None:
         """Remove a registration. Functions that were started from it continue."""
         _check_name(name)
-        await self._ask(lambda store: store.delete(f"{REGISTERED}{name}"))
+        await self._request(lambda store: store.delete(f"{REGISTERED}{name}"))
 
     async def _items(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
             return [item async for item in store.items(prefix)]
 
-        return await self._ask(listed)
+        return await self._request(listed)
 
     async def states(self) -> AsyncIterator[FunctionState]:
         """Yield the state of each function, in name order, starting with the unfinished functions."""
@@ -284,10 +286,10 @@ class Functions:
         """
         warned: set[str] = set()
         while True:
-            since = await self._ask(Store.revision)
+            since = await self._request(Store.revision)
             if (found := await self.result(name)) is not None:
                 return found
-            if (record := await self._ask(lambda store: store.get(f"{FUNCTION}{name}"))) is None:
+            if (record := await self._request(lambda store: store.get(f"{FUNCTION}{name}"))) is None:
                 if (found := await self.result(name)) is not None:
                     return found
                 raise LocalError(f"there is no function {name!r}")
@@ -297,7 +299,7 @@ class Functions:
                     warned.add(warning)
                     _log.warning("the function %r may wait forever: %s", name, warning)
             with contextlib.suppress(CompactedError):
-                await self._ask(partial(Store.changes, prefix=f"{FUNCTION}{name}", since=since))
+                await self._request(partial(Store.changes, prefix=f"{FUNCTION}{name}", since=since))
 
     def results(self, after: int = 0, *, follow: bool = False) -> AsyncIterator[JobResult]:
         """Yield the results of all functions, like `Jobs.results`."""
@@ -312,7 +314,7 @@ class Functions:
         async def read(store: Store) -> tuple[Item | None, Item | None]:
             return await store.get(f"{FUNCTION}{name}"), await store.get(f"{STATE}{name}")
 
-        function, item = await self._ask(read)
+        function, item = await self._request(read)
         if function is None:
             return None
         state = State() if item is None else State.read(item.value)
@@ -328,7 +330,7 @@ class Functions:
         Raises:
             LocalError: the wait is over or has an answer, or there is no such function.
         """
-        if not await self._ask(partial(give_answer, address=str(address), answer=answer)):
+        if not await self._request(partial(store_answer, address=str(address), answer=answer)):
             raise LocalError(
                 f"no function expects the answer {address!r}: it was already answered, its wait is over, "
                 "or the function does not exist"
@@ -341,16 +343,16 @@ class Functions:
         """
         for name in names:
             _check_name(name)
-        return sum([await self._ask(partial(_cancel, name=name)) for name in dict.fromkeys(names)])
+        return sum([await self._request(partial(_cancel, name=name)) for name in dict.fromkeys(names)])
 
     async def remove(self, *names: str) -> None:
         """Stop functions without cleanup, and delete them and their results."""
         for name in names:
             _check_name(name)
-            await self._ask(partial(_remove, name=name))
+            await self._request(partial(_remove, name=name))
 
 
-def _given(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: str) -> Given:
+def _build_definition(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: str) -> Given:
     """Validate a function and its settings; return their record, without arguments."""
     if "secrets" in spec:
         raise LocalError(
@@ -358,7 +360,7 @@ def _given(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: 
             "`secret_headers`, which it never sees, or let it call an object that holds them"
         )
     stored = stored_spec(spec, FunctionSpec, method)
-    variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN]
+    variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN_NAMES]
     if isinstance(function, str):
         source = function.removeprefix("\ufeff")
         reject_file_name(source)
@@ -371,7 +373,7 @@ def _given(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: 
     return Given(source, called, [], stored)
 
 
-def _content(given: Given) -> bytes:
+def _encode_definition(given: Given) -> bytes:
     content = given.content()
     if len(content) > MAX_START_BYTES:
         raise LimitError(

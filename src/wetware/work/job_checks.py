@@ -19,7 +19,15 @@ from wetware.sandbox.run import as_bytes
 from wetware.sandbox.source_text import reject_file_name
 from wetware.wasm.python.bundle import BundleError, check_name
 
-__all__ = ["MAX_KEY_BYTES", "check_integer", "check_key", "check_size", "files_of", "items_of", "rate_of"]
+__all__ = [
+    "MAX_KEY_BYTES",
+    "check_integer",
+    "check_key",
+    "check_size",
+    "parse_rate",
+    "validate_files",
+    "validate_items",
+]
 __all__ += ["check_types", "distinct_keys", "source_of"]
 
 MAX_KEY_BYTES: Final = 940
@@ -64,7 +72,7 @@ def check_size(what: str, content: bytes, maximum: int) -> None:
         )
 
 
-def items_of(queue: str, jobs: object) -> dict[str, Any]:
+def validate_items(queue: str, jobs: object) -> dict[str, Any]:
     """Validate the `jobs` argument, a mapping or an iterable of keys, and return the items by key."""
     if isinstance(jobs, str | bytes) or not isinstance(jobs, Iterable):
         raise LocalError(f"`add` takes a list of keys or a mapping of keys to items: use add([{jobs!r:.60}])")
@@ -74,7 +82,7 @@ def items_of(queue: str, jobs: object) -> dict[str, Any]:
     return dict(pairs)
 
 
-def files_of(files: object) -> dict[str, bytes]:
+def validate_files(files: object) -> dict[str, bytes]:
     """Return the files of a job as bytes by name."""
     if not isinstance(files, Mapping) or not all(isinstance(name, str) for name in files):
         raise LocalError("invalid files: use a mapping of file names to text or bytes")
@@ -90,7 +98,7 @@ def files_of(files: object) -> dict[str, bytes]:
     return found
 
 
-def rate_of(given: float | str) -> float:
+def parse_rate(given: float | str) -> float:
     """Return a rate per second. Raises `LocalError`."""
     count, slash, unit = str(given).partition("/")
     try:
@@ -130,7 +138,7 @@ async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | b
                 *(stored.get("grants") or ()),
             ],
         )
-    elif isinstance(program, Path) or _names_file(program):
+    elif isinstance(program, Path) or _is_program_path(program):
         path = Path(str(program))
         suffix, source = path.suffix, await asyncio.to_thread(_read, path)
     elif not isinstance(program, str):
@@ -139,7 +147,9 @@ async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | b
         reject_file_name(program)
         _warn_about_source(program.removeprefix("\ufeff"))
     if isinstance(source, bytes) and any(map(stored.get, ("values", "files", "packages", "imports"))):
-        raise LocalError("a program file takes no values, files, packages or imports: pass Python source")
+        raise LocalError(
+            "values, files, packages and imports cannot be used with a program file: pass Python source"
+        )
     return source.removeprefix("\ufeff") if isinstance(source, str) else source, suffix
 
 
@@ -157,7 +167,7 @@ def _warn_about_source(source: str) -> None:
             _log.warning("the program ends with a function that it never calls: add the line `%s`", call)
 
 
-def _names_file(program: object) -> bool:
+def _is_program_path(program: object) -> bool:
     """Return whether `program` is the path of a program file, as opposed to source code."""
     return (
         isinstance(program, str)

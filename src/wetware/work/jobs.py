@@ -46,7 +46,7 @@ from wetware.work.core.records import (
     Runs,
     Task,
     Use,
-    has_later_names,
+    needs_newer_node,
 )
 from wetware.work.core.records import ITEM as ITEM_BLOB
 from wetware.work.core.replicas import SERVICE
@@ -59,17 +59,17 @@ from wetware.work.job_checks import (
     check_size,
     check_types,
     distinct_keys,
-    files_of,
-    items_of,
-    rate_of,
+    parse_rate,
     source_of,
+    validate_files,
+    validate_items,
 )
 from wetware.work.job_records import read_attempts, read_keep, read_result, read_runs, read_state
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack
 from wetware.work.stored_spec import blobs_in, seconds_of, stored_spec
-from wetware.work.trace_links import submission
+from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
     import datetime as dt
@@ -93,7 +93,7 @@ _BATCH_SIZE: Final = MAX_KEYS // 4
 _ORDER_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
-_KINDS_OF_A_JOB: Final = (JOB, DONE, OLD, ITEM_BLOB, RUNS)
+_JOB_RECORD_KINDS: Final = (JOB, DONE, OLD, ITEM_BLOB, RUNS)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -112,7 +112,7 @@ class Jobs(QueueRecords):
             raise LocalError(f"invalid queue name {name!r}: use a non-empty string without a slash")
         check_key("", name, reserve=1)
         super().__init__(access, name)
-        self._used = False
+        self._program_just_set = False
 
     @property
     def capability(self) -> Server:
@@ -153,7 +153,7 @@ class Jobs(QueueRecords):
         check_integer("max_attempts", max_attempts, 1)
         if concurrency is not None:
             check_integer("concurrency", concurrency, 1)
-        files_of(stored.get("files") or {})
+        validate_files(stored.get("files") or {})
         source, suffix = await source_of(program, stored)
         use = Use(
             source,
@@ -161,15 +161,15 @@ class Jobs(QueueRecords):
             stored,
             max_attempts,
             concurrency or 0,
-            0.0 if rate is None else rate_of(rate),
+            0.0 if rate is None else parse_rate(rate),
             0.0 if keep is None else seconds_of(keep),
-            named=has_later_names(stored, "capabilities"),
+            named=needs_newer_node(stored, "capabilities"),
             grants="grants" in stored,
         )
         content = use.content()
         check_size("the program of a queue", content, MAX_PROGRAM_BYTES)
         before = await self._get(USE, PROGRAM)
-        self._used = True
+        self._program_just_set = True
         self.warn(await self._access.refusal(stored))
         if [item.value for item in before.values()] == [content]:
             return
@@ -224,13 +224,13 @@ class Jobs(QueueRecords):
             LimitError: an item is too large, or the store is full. Jobs are added in batches; the message
                 says how many were added before the store filled up.
         """
-        items = items_of(self.name, jobs)
+        items = validate_items(self.name, jobs)
         check_integer("priority", priority)
         due = time.time() + seconds if (seconds := seconds_of(delay)) else 0.0
         check_types(Mapping, files=files or {})
         if (files or {}).keys() - items.keys():
             raise LocalError("invalid files: use files={KEY: {NAME: CONTENT}} with the keys of these jobs")
-        own = {key: files_of(each) for key, each in (files or {}).items()}
+        own = {key: validate_files(each) for key, each in (files or {}).items()}
         records = {
             key: Job(item=item, priority=priority, due=due + position * _ORDER_STEP_SECONDS)
             for position, (key, item) in enumerate(items.items())
@@ -260,8 +260,8 @@ class Jobs(QueueRecords):
                     f"{error} (the first {added} new jobs were added; adding them again is harmless)",
                 )
             raise
-        if self._used:  # only once after `use`, since it costs a read
-            self._used = False
+        if self._program_just_set:  # only once after `use`, since it costs a read
+            self._program_just_set = False
             await self.warn_if_waiting()
         return added
 
@@ -284,7 +284,7 @@ class Jobs(QueueRecords):
         put, blobs = {f"{JOB}{key}": job.content()}, [cid for cid in (job.large, job.files) if cid]
         if blobs:  # the job's own record is rewritten at each claim, which would release its blobs
             put[f"{ITEM_BLOB}{key}"] = blobs[0].encode()
-        with submission(self.name, RUNS, [key]) as links:
+        with trace_submission(self.name, RUNS, [key]) as links:
             put, delete = put | links, [each for each in delete if each not in links]
             return bool(
                 await self._ask(partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs))
@@ -294,7 +294,7 @@ class Jobs(QueueRecords):
         while contents:
             absent = {f"{kind}{key}": 0 for key in contents for kind in (JOB, DONE)}
             puts = {f"{JOB}{key}": content for key, content in contents.items()}
-            with submission(self.name, RUNS, contents) as links:
+            with trace_submission(self.name, RUNS, contents) as links:
                 outcome = await self._ask(partial(Store.commit, expect=absent, put=puts | links))
             if outcome:
                 break
@@ -306,7 +306,7 @@ class Jobs(QueueRecords):
         """Yield the state of each job once, by key, starting with the unfinished jobs."""
         # Jobs are listed before results, so that one that ends meanwhile is in both lists, not in neither.
         jobs, results, runs = await self._by_key(JOB), await self._by_key(DONE), await self._by_key(RUNS)
-        reasons = await self._reasons() if jobs else []
+        reasons = await self._waiting_reasons() if jobs else []
         for key, item in (*(each for each in jobs.items() if each[0] not in results), *results.items()):
             yield read_state(item, runs.get(key), reasons)
 
@@ -314,13 +314,17 @@ class Jobs(QueueRecords):
         """Return the state of a job; None if there is no such job."""
         found = await self._get(f"{JOB}{key}", f"{DONE}{key}", f"{RUNS}{key}")
         item = found.get(f"{DONE}{key}") or found.get(f"{JOB}{key}")
-        return None if item is None else read_state(item, found.get(f"{RUNS}{key}"), await self._reasons())
+        return (
+            None
+            if item is None
+            else read_state(item, found.get(f"{RUNS}{key}"), await self._waiting_reasons())
+        )
 
     async def has_program(self) -> bool:
         """Return whether `use` has set a program. Until then, jobs wait."""
         return bool(await self._get(USE, PROGRAM))
 
-    async def _reasons(self) -> list[Waiting]:
+    async def _waiting_reasons(self) -> list[Waiting]:
         if await self.has_program():
             return await self.waiting()
         return [Waiting(JOB, "", "the queue has no program: set one with `use`")]
@@ -436,17 +440,17 @@ class Jobs(QueueRecords):
 
     async def remove(self, *keys: str) -> None:
         """Remove jobs and their results. A running job is stopped."""
-        await self._delete([f"{kind}{key}" for key in distinct_keys(keys) for kind in _KINDS_OF_A_JOB])
+        await self._delete([f"{kind}{key}" for key in distinct_keys(keys) for kind in _JOB_RECORD_KINDS])
 
     async def clear(self) -> None:
         """Remove the queue: its program, schedules, jobs and results. A service of the same name stays."""
         await self._ask(lambda store: store.delete(USE, PROGRAM, TURN))
-        for kind in (EVERY, *_KINDS_OF_A_JOB):
+        for kind in (EVERY, *_JOB_RECORD_KINDS):
             await self._delete([item.key for item in await self._items(kind)])
 
     async def _delete(self, keys: list[str]) -> None:
         # keeps the records of one job in one transaction
-        step = _BATCH_SIZE * 3 // len(_KINDS_OF_A_JOB) * len(_KINDS_OF_A_JOB)
+        step = _BATCH_SIZE * 3 // len(_JOB_RECORD_KINDS) * len(_JOB_RECORD_KINDS)
         for first in range(0, len(keys), step):
             await self._ask(partial(_delete, keys[first : first + step]))
 

@@ -92,7 +92,7 @@ class QueueRecords:
         """Log why work of this queue cannot start, once for each reason. An empty reason is ignored."""
         if reason and reason not in self._warned:
             self._warned.add(reason)
-            _log.warning("work of %r has to wait or run elsewhere: %s", self.name, reason)
+            _log.warning("work in the queue %r has to wait or run elsewhere: %s", self.name, reason)
 
     async def result(self, key: str) -> JobResult | None:
         """Return the result of a job, or None if it has none (`state` explains why)."""

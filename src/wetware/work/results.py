@@ -24,14 +24,22 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.services.blobs.client import Blobs
 
-__all__ = ["MAX_INLINE_BYTES", "MAX_OUTPUT_BYTES", "Packed", "large_part", "pack", "pack_whole", "unpack"]
+__all__ = [
+    "MAX_INLINE_BYTES",
+    "MAX_OUTPUT_BYTES",
+    "PackedResult",
+    "large_part",
+    "pack",
+    "pack_result",
+    "unpack",
+]
 
 MAX_OUTPUT_BYTES: Final = 64 * 1024
 """The size of the stored tail of each output stream."""
 MAX_INLINE_BYTES: Final = 256 * 1024
 """The maximum size of the value, images and files in the record itself."""
-_WITH_DISPLAY: Final = 2
-_WITH_BLOBS: Final = 3
+_FORMAT_WITH_DISPLAY: Final = 2
+_FORMAT_WITH_BLOBS: Final = 3
 """The format numbers of results with images and with blobs. Older versions reject these formats."""
 
 
@@ -65,7 +73,7 @@ def pack(
         blobs["large_item"] = str(item)
     return plain_data.encode(
         {
-            "form": _WITH_BLOBS if blobs else _WITH_DISPLAY if display else FORM,
+            "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else FORM,
             "reason": bytes(frame(WireReason.new(**reason_fields(reason)))),
             "item": None if isinstance(item, BlobCid) else item,
             **blobs,
@@ -93,16 +101,16 @@ def large_part(
     return content if len(content) > MAX_INLINE_BYTES else b""
 
 
-class Packed(NamedTuple):
+class PackedResult(NamedTuple):
     """The record of a result, and the CIDs of the blobs that have to be written with it."""
 
     content: bytes
     blobs: list[str]
 
 
-async def pack_whole(
+async def pack_result(
     result: Result, item: Any, *, begun: int, blobs: Callable[[], Blobs], name: str
-) -> Packed:
+) -> PackedResult:
     """Encode a result, storing its large parts as a blob if needed.
 
     If the blob cannot be stored, the encoded result is a failure that states the cause.
@@ -135,7 +143,7 @@ async def pack_whole(
         large=large,
         **parts,
     )
-    return Packed(content, [str(cid) for cid in (large, isinstance(item, BlobCid) and item) if cid])
+    return PackedResult(content, [str(cid) for cid in (large, isinstance(item, BlobCid) and item) if cid])
 
 
 def unpack(content: bytes) -> dict[str, Any]:
@@ -144,7 +152,7 @@ def unpack(content: bytes) -> dict[str, Any]:
     Raises `LocalError` for later formats.
     """
     found: dict[str, Any] = plain_data.decode(content)
-    if found.pop("form", None) not in {FORM, _WITH_DISPLAY, _WITH_BLOBS}:
+    if found.pop("form", None) not in {FORM, _FORMAT_WITH_DISPLAY, _FORMAT_WITH_BLOBS}:
         raise LocalError("the result was written by a later version of wetware: upgrade to read it")
     if large_item := found.pop("large_item", ""):
         found["item"] = BlobCid.parse(large_item)

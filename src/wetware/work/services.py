@@ -32,7 +32,7 @@ from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
 from wetware.work.access import named
 from wetware.work.answers import remove_all
-from wetware.work.core.records import PROGRAM, USE, has_later_names
+from wetware.work.core.records import PROGRAM, USE, needs_newer_node
 from wetware.work.core.replicas import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
 from wetware.work.core.replicas import Service as DesiredState
 from wetware.work.core.waiting import WAITING, Waiting
@@ -185,7 +185,7 @@ class Service:
         """The capability that a guest receives when this object is granted to it; see `ServiceObject`."""
         return exported(ServiceObject(self))
 
-    async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
+    async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: request(work.narrowed(f"{self.name}/")))
 
     @renamed_keywords(copies="replicas")
@@ -231,7 +231,7 @@ class Service:
                 **{f"{COPY}{number}": Copy().content() for number in range(count)},
             }
             absent = {SERVICE: 0, USE: 0, PROGRAM: 0}
-            if await self._ask(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
+            if await self._request(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
                 self._updated_to = 0
                 return
         await self._update(version, blobs, keep_surge=max_surge is None, restart=False)
@@ -302,20 +302,22 @@ class Service:
         """Stop all replicas and delete the service. Raises `LocalError` if it does not exist."""
         found = await self._records()
         if SERVICE not in found:
-            raise self._missing()
+            raise self._not_found_error()
         # Delete the service record first, so that the replicas stop even if this call is interrupted.
-        await self._ask(lambda store: store.delete(SERVICE, *(key for key in found if key.startswith(COPY))))
+        await self._request(
+            lambda store: store.delete(SERVICE, *(key for key in found if key.startswith(COPY)))
+        )
         for prefix in (COPY, VERSION, PLACEMENT):
-            await self._ask(partial(remove_all, prefix=prefix))
+            await self._request(partial(remove_all, prefix=prefix))
 
     async def state(self) -> ServiceState:
         """Return the state of the service and its replicas. Raises `LocalError` if it does not exist."""
         found = await self._records()
         if SERVICE not in found:
-            raise self._missing()
+            raise self._not_found_error()
         wished = DesiredState.read(found[SERVICE][0])
         copies = [
-            _state(replica_of(slot), Copy.read(value), version)
+            _replica_state(replica_of(slot), Copy.read(value), version)
             for slot, (value, version) in _slots(found).items()
         ]
         copies.sort(key=lambda copy: (copy.number, copy.version))
@@ -344,10 +346,10 @@ class Service:
                 async for state in states:
                     if state.trouble and state.version < wished:
                         self._updated_to = 0
-                        raise RemoteError(f"{self.name}: {state.trouble}{_output(state)}")
+                        raise RemoteError(f"{self.name}: {state.trouble}{_last_output_suffix(state)}")
                     current = [copy for copy in state.copies if copy.version == state.version]
                     if any(copy.ends >= MAX_CONSECUTIVE_EXITS for copy in current if copy.state != "ready"):
-                        raise RemoteError(f"{self.name}: {state}{_output(state)}")
+                        raise RemoteError(f"{self.name}: {state}{_last_output_suffix(state)}")
                     if state.settled:
                         return state
                     deadline = held.when() or asyncio.get_running_loop().time() + REFUSAL_TIMEOUT_SECONDS
@@ -363,12 +365,12 @@ class Service:
         Raises `LocalError` once the service is removed.
         """
         while True:
-            since = await self._ask(Store.revision)
+            since = await self._request(Store.revision)
             yield await self.state()
             events: list[Any] = []
             while not events:
                 try:
-                    events, since = await self._ask(partial(Store.changes, prefix="", since=since))
+                    events, since = await self._request(partial(Store.changes, prefix="", since=since))
                 except RemoteError:  # the watch has fallen behind compaction: read the state again
                     break
 
@@ -376,7 +378,7 @@ class Service:
         async def listed(store: Store) -> dict[str, tuple[bytes, int]]:
             return {item.key: (item.value, item.version) async for item in store.items()}
 
-        return await self._ask(listed)
+        return await self._request(listed)
 
     async def _change(
         self, change: Callable[[DesiredState, _Records], _Change | None], blobs: Sequence[str] = ()
@@ -387,17 +389,17 @@ class Service:
         """
         while True:
             if SERVICE not in (found := await self._records()):
-                raise self._missing()
+                raise self._not_found_error()
             content, revision = found[SERVICE]
             if (changed := change(DesiredState.read(content), found)) is None:
                 return
             wished, put, delete = changed
             put = {SERVICE: wished.content(), **put}
             write = partial(Store.commit, expect={SERVICE: revision}, put=put, delete=delete, blobs=blobs)
-            if await self._ask(write):
+            if await self._request(write):
                 return
 
-    def _missing(self) -> LocalError:
+    def _not_found_error(self) -> LocalError:
         return LocalError(f"there is no service {self.name!r}; `ww service ls` lists the services")
 
     async def _version(
@@ -437,7 +439,7 @@ class Service:
         if refusal := await self._access.refusal(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
-        version = Version(b"", "", name, list(where), stored, named=has_later_names(stored, "capabilities"))
+        version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
         version = replace(version, max_surge=max_surge or 0, grants="grants" in stored)
         if len(source) <= MAX_INLINE_PROGRAM_BYTES:
             return replace(version, source=source), blobs_in(stored)
@@ -471,7 +473,7 @@ def _slots(found: _Records) -> dict[int, tuple[bytes, int]]:
     return {int(slot): record for slot, record in slots.items() if slot.isdecimal()}
 
 
-def _state(number: int, copy: Copy, version: int) -> CopyState:
+def _replica_state(number: int, copy: Copy, version: int) -> CopyState:
     state: Literal["ready", "starting", "waiting", "failing"] = "failing" if copy.ends else "waiting"
     if copy.holder:
         state = "ready" if copy.ready else "starting"
@@ -486,7 +488,7 @@ def _is_held(state: ServiceState) -> bool:
     return bool(state.waiting) and any(copy.state in ("waiting", "failing") for copy in state.copies)
 
 
-def _output(state: ServiceState) -> str:
+def _last_output_suffix(state: ServiceState) -> str:
     said = next((copy.said for copy in state.copies if copy.said), "").rstrip()
     return f"\n{said}" if said else ""
 

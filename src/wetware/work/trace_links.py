@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from wetware.sandbox.tracing import Traced
     from wetware.work.core.records import Place
 
-__all__ = ["submission", "task_span"]
+__all__ = ["task_span", "trace_submission"]
 
 
 @contextmanager
-def submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[dict[str, bytes]]:
+def trace_submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[dict[str, bytes]]:
     """Trace the submission of work, and yield the trace link records to write along with it.
 
     The yielded `Runs` records have keys with the prefix `kind`.

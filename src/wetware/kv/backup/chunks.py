@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 __all__ = ["decode_chunk", "encode_chunks"]
 
 CHUNK_BYTES: Final = 1 << 20
-_HEAD: Final = struct.Struct("<HIQQ")  # bytes of the key and of the value, version, created
+_ITEM_HEADER: Final = struct.Struct("<HIQQ")  # bytes of the key and of the value, version, created
 
 
 def encode_chunks(items: Iterable[Item]) -> Iterator[bytes]:
@@ -22,7 +22,7 @@ def encode_chunks(items: Iterable[Item]) -> Iterator[bytes]:
     chunk = bytearray()
     for item in items:
         key = item.key.encode()
-        chunk += _HEAD.pack(len(key), len(item.value), item.version, item.created) + key + item.value
+        chunk += _ITEM_HEADER.pack(len(key), len(item.value), item.version, item.created) + key + item.value
         if len(chunk) >= CHUNK_BYTES:
             yield bytes(chunk)
             chunk.clear()
@@ -35,8 +35,8 @@ def decode_chunk(chunk: bytes) -> list[Item]:
     items, at = [], 0
     try:
         while at < len(chunk):
-            key_bytes, value_bytes, version, created = _HEAD.unpack_from(chunk, at)
-            middle = at + _HEAD.size + key_bytes
+            key_bytes, value_bytes, version, created = _ITEM_HEADER.unpack_from(chunk, at)
+            middle = at + _ITEM_HEADER.size + key_bytes
             key, at = chunk[middle - key_bytes : middle].decode(), middle + value_bytes
             key_size(key)
             if at > len(chunk) or value_bytes > MAX_TRANSACTION or not 0 < created <= version:

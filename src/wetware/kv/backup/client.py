@@ -53,7 +53,7 @@ MAX_SNAPSHOTS: Final = 10
 _log: Final = logging.getLogger("wetware.store")
 
 
-def _silent(unit: str, done: int, total: int) -> None:
+def _ignore_progress(unit: str, done: int, total: int) -> None:
     """Ignore progress."""
 
 
@@ -69,7 +69,7 @@ def backups_of(session: Session) -> Backups:
 
 
 async def take_backup(
-    backups: Backups, path: Path, *, allow_missing: bool = False, report: Report = _silent
+    backups: Backups, path: Path, *, allow_missing: bool = False, report: Report = _ignore_progress
 ) -> Summary:
     """Write a backup to a file, replacing an existing one.
 
@@ -78,7 +78,7 @@ async def take_backup(
         RemoteError: no node has a named blob, and `allow_missing` is false.
     """
     try:
-        with _replacing(path) as file, tempfile.TemporaryFile(dir=path.parent) as spool:
+        with _atomic_write(path) as file, tempfile.TemporaryFile(dir=path.parent) as spool:
             return await _Download(BackupWriter(file), spool, report).run(
                 backups, allow_missing=allow_missing
             )
@@ -87,7 +87,7 @@ async def take_backup(
 
 
 @contextlib.contextmanager
-def _replacing(path: Path) -> Iterator[BinaryIO]:
+def _atomic_write(path: Path) -> Iterator[BinaryIO]:
     if path.exists() and not path.is_file():  # the rename would replace a device or a pipe
         raise LocalError(f"cannot write {path}: it is not a regular file")
     descriptor, draft = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
@@ -126,7 +126,7 @@ class _Download:
         if missing and not allow_missing:
             cid, cause = next(iter(missing.items()))
             raise RemoteError(
-                f"cannot read {len(missing)} of the blobs that the store names, such as {cid} ({cause}): "
+                f"cannot read {len(missing)} of the blobs that the store references, such as {cid} ({cause}): "
                 "start the nodes that have them, or use --allow-missing-blobs"
             )
         summary = Summary(taken.revision, keys, blobs, sorted(missing), time)
@@ -188,7 +188,7 @@ class _Download:
 
 
 @contextlib.contextmanager
-def open_backup(path: Path, report: Report = _silent) -> Iterator[BackupReader]:
+def open_backup(path: Path, report: Report = _ignore_progress) -> Iterator[BackupReader]:
     """Open and verify a backup. Raises `LocalError` if it is unreadable or damaged."""
     try:
         with contextlib.ExitStack() as stack:
@@ -207,7 +207,7 @@ async def restore_backup(
     backup: BackupReader,
     *,
     gap: int = VERSION_GAP,
-    report: Report = _silent,
+    report: Report = _ignore_progress,
     warn: Callable[[str], object] = _log.warning,
 ) -> int:
     """Restore a backup into an empty store, and return the store's new version.

@@ -24,7 +24,7 @@ from wetware.capnp.client import hook_of
 from wetware.errors import LimitError, LocalError, RemoteError, WetwareError
 from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.targets import EmbeddedRestore
-from wetware.kv.blob_owners import holds_in
+from wetware.kv.blob_owners import parse_holds
 from wetware.kv.core.group import TwoStoresError
 from wetware.kv.core.transaction import PAGE
 from wetware.kv.embedded import EmbeddedEngine
@@ -81,7 +81,7 @@ class BackupServer(Backups_Server):
                 allowed=MAX_TRANSFERS,
             )
 
-    async def _forwarded(self) -> Backups:
+    async def _remote_backups(self) -> Backups:
         member = await self._store.replica_member()
         return Backups(hook_of((await member.backups()).backups))
 
@@ -94,7 +94,7 @@ class BackupServer(Backups_Server):
         elif isinstance(engine, EtcdEngine):
             revision, keys, pages = await engine.snapshot()
         else:
-            taken = await (await self._forwarded()).snapshot()
+            taken = await (await self._remote_backups()).snapshot()
             return {"snapshot": taken.snapshot, "revision": taken.revision, "keys": taken.keys}
         self._check_capacity()
         snapshot = _SnapshotServer(pages, self._blobs)
@@ -106,7 +106,7 @@ class BackupServer(Backups_Server):
             raise LocalError(f"cannot restore at version {revision}: the maximum is {MAX_REVISION}")
         engine = await self._store.engine()
         if not isinstance(engine, EmbeddedEngine | EtcdEngine):
-            backups = await self._forwarded()
+            backups = await self._remote_backups()
             return {"restore": (await backups.restore(revision=revision)).restore}
         self._check_capacity()
         target = (
@@ -145,7 +145,7 @@ class _Transfer:
         for record in self._records:
             key = record.key.removeprefix(RECORDS)
             if hash((key, record.version)) in self._written:  # otherwise the key was overwritten since
-                for cid, hold in holds_in(key, record.value):
+                for cid, hold in parse_holds(key, record.value):
                     named.setdefault(cid, set()).add(hold)
         return named
 
@@ -196,22 +196,32 @@ class _SnapshotServer(Snapshot_Server):
 
 
 class _RestoreServer(Restore_Server):
-    __slots__ = ("_aborting", "_floor", "_last", "_named", "_store", "_target", "transfer")
+    __slots__ = (
+        "_abort_task",
+        "_last_key",
+        "_min_revision",
+        "_referenced_blobs",
+        "_store",
+        "_target",
+        "transfer",
+    )
 
     def __init__(self, store: ClusterStore, target: RestoreTarget, floor: int) -> None:
         self.transfer = _Transfer()
         self._store = store
         self._target = target
-        self._floor = floor
-        self._last = ""
-        self._named: dict[BlobCid, set[Hold]] | None = None
+        self._min_revision = floor
+        self._last_key = ""
+        self._referenced_blobs: dict[BlobCid, set[Hold]] | None = None
 
     async def check_empty(self) -> None:
         """Raise `RemoteError` if the store has data. The internal records of idle nodes are ignored."""
         after, more = "", True
         while more:
             items, more, revision = await self._store.page("", after, 100)
-            self._floor = max(self._floor, revision + 1)  # running watches must not be ahead of the new store
+            self._min_revision = max(
+                self._min_revision, revision + 1
+            )  # running watches must not be ahead of the new store
             for item in items:
                 after = item.key
                 if not (after.startswith(RECORDS) or (item.lease and after.startswith(RESERVED))):
@@ -238,7 +248,7 @@ class _RestoreServer(Restore_Server):
         """Abandon the restore unless it has been committed."""
         if self.transfer.active:
             self.transfer.active = False
-            self._aborting = asyncio.ensure_future(self._abort())
+            self._abort_task = asyncio.ensure_future(self._abort())
 
     async def _abort(self) -> None:
         async with self.transfer.lock:
@@ -251,24 +261,24 @@ class _RestoreServer(Restore_Server):
         async with self._step():
             items = decode_chunk(bytes(chunk))
             for item in items:
-                if item.key <= self._last or self._named is not None:
+                if item.key <= self._last_key or self._referenced_blobs is not None:
                     raise LocalError(f"the backup is invalid: the key {item.key!r} is out of order")
-                self._last, self._floor = item.key, max(self._floor, item.version + 1)
+                self._last_key, self._min_revision = item.key, max(self._min_revision, item.version + 1)
             self.transfer.note(items)
             await self._target.add(items)
 
     async def add_blob(self, *, cid: Any, source: BlobSource, context: Any) -> None:
         async with self._step():
-            if self._named is None:
-                self._named = self.transfer.named()
+            if self._referenced_blobs is None:
+                self._referenced_blobs = self.transfer.named()
             blob = BlobCid(bytes(cid))
-            for hold in self._named.get(blob, ()):
+            for hold in self._referenced_blobs.get(blob, ()):
                 await self._store.blobs.restore(blob, hold, source)
 
     async def commit(self, *, context: Any) -> Any:
         async with self._step():
             # Shielded: a client that disconnects now must not leave the store half replaced.
-            await asyncio.shield(self._target.commit(self._floor))
+            await asyncio.shield(self._target.commit(self._min_revision))
             self.transfer.active = False
         for _ in range(SWITCH_ATTEMPTS):  # other nodes take a moment to drop the empty store
             with contextlib.suppress(TwoStoresError):

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from wetware.errors import LimitError
 from wetware.kv.core import keyspace
 from wetware.kv.core.transaction import key_size
-from wetware.kv.embedded import founding_content
+from wetware.kv.embedded import encode_initial_snapshot
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -55,7 +55,7 @@ class EmbeddedRestore:
             self._size += key_size(item.key) + len(item.value)
         if self._size > keyspace.MAX_STORE_BYTES:
             raise LimitError(
-                f"the backup exceeds the embedded store's {keyspace.MAX_STORE_BYTES} bytes: use etcd",
+                f"the backup exceeds the embedded store's limit of {keyspace.MAX_STORE_BYTES} bytes: use etcd",
                 limit="store",
                 used=self._size,
                 allowed=keyspace.MAX_STORE_BYTES,
@@ -64,7 +64,7 @@ class EmbeddedRestore:
     async def commit(self, floor: int) -> None:
         """See `RestoreTarget.commit`."""
         state = keyspace.State(floor, self._size, {}, self._rows, (floor, []))
-        content = await asyncio.to_thread(founding_content, state)
+        content = await asyncio.to_thread(encode_initial_snapshot, state)
         self._rows.clear()
         await self._check_empty()  # the store has accepted writes during the upload
         await self._replica.recover(content)

@@ -32,30 +32,32 @@ __all__ = [
     "NewerEntryError",
     "apply",
     "commit_entry",
-    "done_at",
     "end_entry",
     "grant_entry",
     "outcome_of",
     "read_snapshot",
     "snapshot_parts",
+    "success_revision",
 ]
 
 FORMAT: Final = 1
 _COMMIT, _GRANT, _END = range(3)
-_DONE, _FOUND, _REFUSED, _FULL = range(4)
+_DONE, _VERSION_MISMATCH, _REFUSED, _FULL = range(4)
 _ENTRY: Final = struct.Struct("<BB")  # format, kind
 _TRANSACTION: Final = struct.Struct("<QBBB")  # lease; numbers of expected keys, puts and deletes
-_EXPECTED: Final = struct.Struct("<HQ")  # key length, version
+_EXPECTED_VERSION: Final = struct.Struct("<HQ")  # key length, version
 _PUT: Final = struct.Struct("<HI")  # key length, value length
 _DELETE: Final = struct.Struct("<H")  # key length
-_GRANTED: Final = struct.Struct("<d")
+_LEASE_DURATION: Final = struct.Struct("<d")
 _NUMBER: Final = struct.Struct("<Q")
 _OUTCOME: Final = struct.Struct("<BQ")  # kind, revision
 _COUNT: Final = struct.Struct("<B")
-_HEAD: Final = struct.Struct("<BQQIII")  # format, revision, compacted revision; lease, item, event counts
+_SNAPSHOT_HEADER: Final = struct.Struct(
+    "<BQQIII"
+)  # format, revision, compacted revision; lease, item, event counts
 _LEASE: Final = struct.Struct("<QdB")  # number, seconds, length of the home
 _SIZES: Final = struct.Struct("<HI")  # key length, value length; then `ROW`, key and value
-_ITEM: Final = _SIZES.size + ROW.size
+_ITEM_HEADER_BYTES: Final = _SIZES.size + ROW.size
 _EVENT: Final = struct.Struct("<HIQB")  # key length, value length, version, kind
 _DELETED, _PUT_OVERWRITTEN, _PUT_CURRENT = range(3)
 """Event kinds in a snapshot. `_PUT_CURRENT` omits the value, which is the item's current one."""
@@ -79,7 +81,7 @@ def commit_entry(transaction: Transaction) -> bytes:
     ]
     for key, version in expected.items():
         name = key.encode()
-        parts += [_EXPECTED.pack(len(name), version), name]
+        parts += [_EXPECTED_VERSION.pack(len(name), version), name]
     for key, value in puts.items():
         name = key.encode()
         parts += [_PUT.pack(len(name), len(value)), name, value]
@@ -94,8 +96,8 @@ def _transaction(entry: bytes, at: int) -> Transaction:
     at += _TRANSACTION.size
     expected, puts, deletes = {}, {}, []
     for _ in range(expected_count):
-        size, version = _EXPECTED.unpack_from(entry, at)
-        at += _EXPECTED.size + size
+        size, version = _EXPECTED_VERSION.unpack_from(entry, at)
+        at += _EXPECTED_VERSION.size + size
         expected[entry[at - size : at].decode()] = version
     for _ in range(put_count):
         size, value_size = _PUT.unpack_from(entry, at)
@@ -111,7 +113,7 @@ def _transaction(entry: bytes, at: int) -> Transaction:
 
 def grant_entry(lease: Lease) -> bytes:
     """Encode the log entry that grants a lease."""
-    return _ENTRY.pack(FORMAT, _GRANT) + _GRANTED.pack(lease.seconds) + lease.home.encode()
+    return _ENTRY.pack(FORMAT, _GRANT) + _LEASE_DURATION.pack(lease.seconds) + lease.home.encode()
 
 
 def end_entry(leases: Iterable[int]) -> bytes:
@@ -133,10 +135,10 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
         if kind == _COMMIT:
             committed = keyspace.commit(_transaction(entry, at))
             if not committed.done:
-                return _OUTCOME.pack(_FOUND, committed.revision) + _pack(committed.found)
+                return _OUTCOME.pack(_VERSION_MISMATCH, committed.revision) + _pack(committed.found)
         elif kind == _GRANT:
-            (seconds,) = _GRANTED.unpack_from(entry, at)
-            keyspace.grant(Lease(seconds, entry[at + _GRANTED.size :].decode()))
+            (seconds,) = _LEASE_DURATION.unpack_from(entry, at)
+            keyspace.grant(Lease(seconds, entry[at + _LEASE_DURATION.size :].decode()))
         else:
             keyspace.end([number for (number,) in _NUMBER.iter_unpack(entry[at:])])
     except LimitError as error:
@@ -146,7 +148,7 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     return _OUTCOME.pack(_DONE, keyspace.revision)
 
 
-def done_at(answer: bytes) -> bytes | None:
+def success_revision(answer: bytes) -> bytes | None:
     """Return the revision of a successful outcome as eight bytes; None for any other outcome."""
     return answer[1:] if answer[0] == _DONE else None
 
@@ -162,7 +164,7 @@ def outcome_of(answer: bytes) -> Committed:
     if kind == _DONE:
         return Committed(done=True, revision=revision)
     rest = answer[_OUTCOME.size :]
-    if kind == _FOUND:
+    if kind == _VERSION_MISMATCH:
         return Committed(done=False, revision=revision, found=_items(rest))
     if kind == _FULL:
         raise LimitError(rest.decode(), limit="store")
@@ -183,7 +185,7 @@ def _items(data: bytes) -> tuple[Item, ...]:
     for _ in range(data[0]):
         size, value_size = _SIZES.unpack_from(data, at)
         version, created, lease = ROW.unpack_from(data, at + _SIZES.size)
-        middle = at + _ITEM + size
+        middle = at + _ITEM_HEADER_BYTES + size
         at = middle + value_size
         items.append(Item(data[middle - size : middle].decode(), data[middle:at], version, created, lease))
     return tuple(items)
@@ -193,7 +195,7 @@ def _items(data: bytes) -> tuple[Item, ...]:
 def snapshot_parts(state: State) -> Iterator[bytes]:
     """Encode a snapshot in parts, so that the event loop can run between them."""
     revision, _, leases, rows, (compacted, events) = state
-    head = [_HEAD.pack(FORMAT, revision, compacted, len(leases), len(rows), len(events))]
+    head = [_SNAPSHOT_HEADER.pack(FORMAT, revision, compacted, len(leases), len(rows), len(events))]
     for number, lease in leases.items():
         home = lease.home.encode()
         head += [_LEASE.pack(number, lease.seconds, len(home)), home]
@@ -235,8 +237,10 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
     events: list[tuple[str, bytes | None, int]] = []
     rows: dict[str, bytes] = {}
     try:
-        _, revision, compacted, lease_count, item_count, event_count = _HEAD.unpack_from(data, start)
-        at = start + _HEAD.size
+        _, revision, compacted, lease_count, item_count, event_count = _SNAPSHOT_HEADER.unpack_from(
+            data, start
+        )
+        at = start + _SNAPSHOT_HEADER.size
         for _ in range(lease_count):
             number, seconds, size = _LEASE.unpack_from(data, at)
             at += _LEASE.size + size
@@ -245,7 +249,7 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
         for first in range(0, item_count, _BATCH_ITEMS):
             at = _read_rows(data, at, min(_BATCH_ITEMS, item_count - first), rows)
             yield
-        total = at - rows_start - item_count * _ITEM
+        total = at - rows_start - item_count * _ITEM_HEADER_BYTES
         for _ in range(event_count):
             size, value_size, version, kind = _EVENT.unpack_from(data, at)
             middle = at + _EVENT.size + size
@@ -264,7 +268,7 @@ def read_snapshot(data: bytes, start: int = 0) -> Generator[None, None, State]:
 
 def _read_rows(data: bytes, at: int, count: int, rows: dict[str, bytes]) -> int:
     """Decode `count` items at offset `at` into `rows`, and return the offset after them."""
-    head, sizes = _ITEM, _SIZES.size
+    head, sizes = _ITEM_HEADER_BYTES, _SIZES.size
     for _ in range(count):
         size, value_size = _SIZES.unpack_from(data, at)
         middle = at + head + size

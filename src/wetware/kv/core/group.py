@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 __all__ = ["COPY_KEY", "ETCD", "LOST_AFTER_SECONDS", "VOTER"]
-__all__ += ["Change", "Copy", "TwoStoresError", "Where", "must_yield", "next_change", "where"]
+__all__ += ["Change", "Copy", "Route", "TwoStoresError", "must_yield", "next_change", "where"]
 
 ETCD: Final = "etcd"
 """The store id that a node reports if its store is in etcd."""
@@ -37,9 +37,9 @@ COPY_KEY: Final = "ww.store"
 VOTER: Final = "ww.voter=1"
 """The heartbeat metadata of a voter. It is for display only: decisions use the Raft log."""
 VOTERS: Final = 3
-MORE_VOTERS: Final = 5
+LARGE_CLUSTER_VOTERS: Final = 5
 LARGE_CLUSTER_NODES: Final = 7
-"""The cluster size from which `MORE_VOTERS` applies. A cluster this large often has two nodes down."""
+"""The cluster size that gets more voters. A cluster this large often has two nodes down."""
 LOST_AFTER_SECONDS: Final = 600.0
 """Seconds of silence after which a voter counts as permanently lost."""
 
@@ -83,7 +83,7 @@ class Copy(NamedTuple):
         return None
 
 
-class Where(NamedTuple):
+class Route(NamedTuple):
     """The route for a request to the store.
 
     Attributes:
@@ -96,7 +96,7 @@ class Where(NamedTuple):
     peers: tuple[str, ...] = ()
 
 
-def where(me: str, copies: Mapping[str, Copy]) -> Where:
+def where(me: str, copies: Mapping[str, Copy]) -> Route:
     """Choose the route for a request of this node.
 
     Args:
@@ -121,19 +121,19 @@ def where(me: str, copies: Mapping[str, Copy]) -> Where:
         )
     mine = copies.get(me)
     if mine is not None and mine.store and (mine.store in full or not full):
-        return Where("here")
+        return Route("here")
     holders = [
         peer for peer, copy in sorted(copies.items()) if copy.store and (copy.store in full or not full)
     ]
     if holders:
-        return Where("at", tuple(holders))
+        return Route("at", tuple(holders))
     if not copies:
         raise BrokenError(
             "this cluster has no store: none of its nodes was started with a data directory "
             "(`ww start --data DIR`)"
         )
     founder = min(copies)
-    return Where("found") if founder == me else Where("ask", (founder,))
+    return Route("found") if founder == me else Route("ask", (founder,))
 
 
 def must_yield(mine: Copy, other: Copy, replaced: Sequence[str] = ()) -> bool:
@@ -193,7 +193,11 @@ def next_change(
     kept = [member for member in voters if member not in lost]
     followers = [member for member in learners if member in peers]
     nodes = len(kept) + len(followers) + len(free)
-    wanted = MORE_VOTERS if nodes >= (LARGE_CLUSTER_NODES if len(kept) <= VOTERS else MORE_VOTERS) else VOTERS
+    wanted = (
+        LARGE_CLUSTER_VOTERS
+        if nodes >= (LARGE_CLUSTER_NODES if len(kept) <= VOTERS else LARGE_CLUSTER_VOTERS)
+        else VOTERS
+    )
     missing = max(wanted - len(kept), 0) if nodes >= VOTERS else 0
     if len(followers) < (missing or int(len(kept) == 1)) and free:
         taken = {zones.get(peers[member]) for member in (*kept, *followers) if member in peers}

@@ -61,7 +61,7 @@ class Connection:
         self._term = 0
         self._errors: dict[Member, str] = {}
         self._changed = asyncio.Event()
-        self._suspected = asyncio.Event()
+        self._failure_suspected = asyncio.Event()
         self._pending: dict[asyncio.Timeout, float] = {}  # with the grace that each gets
         self._tasks: set[asyncio.Task[None]] = set()
         self._monitors: dict[Member, asyncio.Task[None]] = {}
@@ -200,7 +200,7 @@ class Connection:
             with contextlib.suppress(TimeoutError):
                 in_use = member is self._current
                 async with asyncio.timeout(PROBE_INTERVAL_SECONDS if in_use else STANDBY_INTERVAL_SECONDS):
-                    await self._suspected.wait()
+                    await self._failure_suspected.wait()
         for monitor in self._monitors.values():
             monitor.cancel()
         self._monitors, self._errors, self._current, self._healthy = {}, {}, None, False
@@ -218,7 +218,7 @@ class Connection:
     def _suspect(self, member: Member) -> None:
         if member is self._current:
             self._healthy = False
-            self._suspected.set()
+            self._failure_suspected.set()
 
     def _use(self, member: Member, term: int) -> None:
         self._errors.pop(member, None)
@@ -229,7 +229,7 @@ class Connection:
         if member is not self._current or (self._term and term != self._term):
             self.interrupt()
         self._current, self._term, self._healthy = member, term, True
-        self._suspected.clear()
+        self._failure_suspected.clear()
         self._notify()
 
     def _notify(self) -> None:

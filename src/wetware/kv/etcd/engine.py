@@ -23,7 +23,7 @@ from wetware.kv.core.transaction import MAX_KEYS, PAGE, Committed
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
-from wetware.kv.etcd.numbering import HIDDEN, LEASE_COUNTER
+from wetware.kv.etcd.numbering import INTERNAL_PREFIX, LEASE_COUNTER
 from wetware.kv.etcd.watches import Watches
 
 if TYPE_CHECKING:
@@ -61,11 +61,11 @@ class EtcdEngine:
         self._watches = Watches(self.keys)
         self._held: dict[int, asyncio.Task[None]] = {}
         self.compactor = Compactor(self.keys, address.retention)
-        self._compacting = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
+        self._compaction_task = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
     async def close(self) -> None:
         """Close the connection. Leases granted through this node expire after their TTL."""
-        for task in (self._compacting, *self._held.values()):
+        for task in (self._compaction_task, *self._held.values()):
             task.cancel()
         self._watches.close()
         await self.keys.connection.close()
@@ -74,10 +74,10 @@ class EtcdEngine:
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""
         response, numbering = await self.keys.run([self.keys.read(key) for key in keys[:MAX_KEYS]])
-        found, revision = _found(response.responses), response.header.revision
+        found, revision = _key_values(response.responses), response.header.revision
         for start in range(MAX_KEYS, len(keys), MAX_KEYS):
             reads = [self.keys.read(key, revision=revision) for key in keys[start : start + MAX_KEYS]]
-            found += _found((await self.keys.run(reads))[0].responses)
+            found += _key_values((await self.keys.run(reads))[0].responses)
         return await self.keys.items(found, numbering), revision + numbering.offset
 
     async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
@@ -96,11 +96,11 @@ class EtcdEngine:
                 limit = max(limit // 16, 1)
                 continue
             page = response.responses[0].response_range
-            visible = [kv for kv in page.kvs if not self.keys.name(kv).startswith(HIDDEN)]
+            visible = [kv for kv in page.kvs if not self.keys.name(kv).startswith(INTERNAL_PREFIX)]
             if visible or not page.more:
                 items = await self.keys.items(visible, numbering)
                 return items, page.more, response.header.revision + numbering.offset
-            start = f"{HIDDEN}\U0010ffff"
+            start = f"{INTERNAL_PREFIX}\U0010ffff"
 
     async def snapshot(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
         """Return the store's version, the approximate item count, and an iterator over a snapshot's pages."""
@@ -141,7 +141,7 @@ class EtcdEngine:
         version = response.header.revision + numbering.offset
         if response.succeeded:
             return Committed(done=True, revision=version)
-        found = await keys.items(_found(response.responses[:-1]), numbering)
+        found = await keys.items(_key_values(response.responses[:-1]), numbering)
         return Committed(done=False, revision=version, found=tuple(found))
 
     async def _revisions(self, expected: Mapping[str, int], numbering: Numbering) -> dict[str, int]:
@@ -153,7 +153,7 @@ class EtcdEngine:
         if restored := [key for key, version in expected.items() if 0 < version <= numbering.floor]:
             revisions |= dict.fromkeys(restored, _NO_REVISION)
             response, _ = await self.keys.run([self.keys.read(key, keys_only=True) for key in restored])
-            found = _found(response.responses)
+            found = _key_values(response.responses)
             for kv, item in zip(found, await self.keys.items(found, numbering), strict=True):
                 if item.version == expected[item.key]:
                     revisions[item.key] = kv.mod_revision
@@ -200,7 +200,7 @@ class EtcdEngine:
                 await self.keys.connection.call(partial(_lease_call, "LeaseRevoke", request))
 
 
-def _found(responses: Iterable[Any]) -> list[Any]:
+def _key_values(responses: Iterable[Any]) -> list[Any]:
     return [kv for response in responses for kv in response.response_range.kvs]
 
 

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.transaction import MAX_KEYS, Item
 from wetware.kv.etcd.connection import Connection
-from wetware.kv.etcd.member import libraries
-from wetware.kv.etcd.numbering import MARKER, Numbering, index_key, look_up
+from wetware.kv.etcd.member import import_etcd_libraries
+from wetware.kv.etcd.numbering import MARKER, Numbering, index_key, original_versions
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -38,7 +38,7 @@ class EtcdKeyspace:
     """
 
     def __init__(self, address: EtcdAddress, ns: str) -> None:
-        self.rpc: Any = libraries()[1]
+        self.rpc: Any = import_etcd_libraries()[1]
         self.connection = Connection(address, self._read_marker)
         self.numbering = Numbering()
         self.highest_revision = 0
@@ -167,10 +167,10 @@ class EtcdKeyspace:
         for kv in found:
             key, version, created = self.name(kv), kv.mod_revision + offset, kv.create_revision + offset
             if kv.create_revision < boundary:
-                original = look_up(indexes.get(kv.create_revision, b""), key)
+                original = original_versions(indexes.get(kv.create_revision, b""), key)
                 if original is None:
                     raise RemoteError(
-                        f"the version of {key!r} was deleted from etcd: restore the backup again"
+                        f"the version record of {key!r} was deleted from etcd: restore the backup again"
                     )
                 version, created = original[0] if kv.mod_revision < boundary else version, original[1]
             items.append(Item(key, kv.value, version, created, kv.lease))

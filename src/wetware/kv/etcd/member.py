@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from wetware.kv.etcd.address import EtcdAddress
 
-__all__ = ["LeaseExistsError", "Member", "NotSentError", "check_setup", "libraries"]
+__all__ = ["LeaseExistsError", "Member", "NotSentError", "check_setup", "import_etcd_libraries"]
 
 T = TypeVar("T")
 
@@ -28,8 +28,8 @@ _OPTIONS: Final = (
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
 )
-_LOGIN_EXPIRED: Final = ("auth token", "user name is empty", "revision of auth store is old")
-_UNAVAILABLE: Final = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "UNKNOWN")
+_EXPIRED_LOGIN_MESSAGES: Final = ("auth token", "user name is empty", "revision of auth store is old")
+_UNAVAILABLE_CODES: Final = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "UNKNOWN")
 
 
 class NotSentError(BrokenError):
@@ -40,7 +40,7 @@ class LeaseExistsError(RemoteError):
     """etcd already has a lease with the requested id."""
 
 
-def libraries() -> tuple[Any, Any]:
+def import_etcd_libraries() -> tuple[Any, Any]:
     """Import gRPC and etcd's messages. Raises `LocalError` if they are not installed."""
     try:
         import aetcd.rpc  # type: ignore[import-untyped]  # the package has no types
@@ -54,7 +54,7 @@ def check_setup(address: EtcdAddress) -> None:
     """Raise `LocalError` if a TLS file is unreadable or the client library is missing."""
     for path in filter(None, address.tls or ()):
         _read(path)
-    libraries()
+    import_etcd_libraries()
 
 
 class Member:
@@ -67,9 +67,9 @@ class Member:
     def __init__(self, endpoint: str, address: EtcdAddress) -> None:
         self.endpoint = endpoint
         self._address = address
-        self._grpc, self._rpc = libraries()
+        self._grpc, self._rpc = import_etcd_libraries()
         self._token = ""
-        self._logging_in = asyncio.Lock()
+        self._login_lock = asyncio.Lock()
         self.open()
 
     def open(self) -> None:
@@ -110,27 +110,27 @@ class Member:
             try:
                 return await request(self)
             except self._grpc.aio.AioRpcError as error:
-                expired = any(text in (error.details() or "") for text in _LOGIN_EXPIRED)
+                expired = any(text in (error.details() or "") for text in _EXPIRED_LOGIN_MESSAGES)
                 logins += 1
                 if not expired or self._address.user is None or logins > MAX_LOGINS_PER_CALL:
-                    raise _translated(error) from None
+                    raise _translate_error(error) from None
 
     async def _log_in(self, stale: str, name: str, password: str) -> None:
-        async with self._logging_in:  # hashing a password takes etcd 0.1 s: do it once for all callers
+        async with self._login_lock:  # hashing a password takes etcd 0.1 s: do it once for all callers
             if self._token != stale:
                 return
             request = self._rpc.AuthenticateRequest(name=name, password=password)
             try:
                 self._token = (await self._rpc.AuthStub(self.channel).Authenticate(request)).token
             except self._grpc.aio.AioRpcError as error:
-                if error.code().name in _UNAVAILABLE:
+                if error.code().name in _UNAVAILABLE_CODES:
                     raise NotSentError(error.details()) from None
                 raise LocalError(
                     f"etcd at {self.endpoint} rejected the login of {name!r}: {error.details()}"
                 ) from None
 
 
-def _translated(error: Any) -> WetwareError:
+def _translate_error(error: Any) -> WetwareError:
     code, details = error.code().name, error.details() or ""
     if code == "NOT_FOUND" and "lease" in details:
         return RemoteError("the lease has ended: its keys may now belong to another holder")
@@ -146,7 +146,7 @@ def _translated(error: Any) -> WetwareError:
         )
     if details == "etcdserver: no leader":
         return NotSentError(details)
-    if code in _UNAVAILABLE:
+    if code in _UNAVAILABLE_CODES:
         return BrokenError(details)
     return RemoteError(f"etcd rejected the request: {details}")
 

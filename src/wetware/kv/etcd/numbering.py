@@ -1,7 +1,7 @@
 """The mapping from etcd's revisions to the store's versions.
 
 In a store that was never restored they are equal. A restore must preserve versions, but a client cannot
-choose etcd's revisions. So a restored store has two kinds of records below `HIDDEN`:
+choose etcd's revisions. So a restored store has two kinds of records below `INTERNAL_PREFIX`:
 
     numbering       `restoring …` during a restore; afterwards `floor N`: later versions are above N
     restored/REV    the original `version` and `created` of each key that was restored at revision REV
@@ -20,12 +20,20 @@ if TYPE_CHECKING:
 
     from wetware.kv.core.transaction import Item
 
-__all__ = ["HIDDEN", "LEASE_COUNTER", "MARKER", "Numbering", "index_key", "look_up", "pack_index"]
+__all__ = [
+    "INTERNAL_PREFIX",
+    "LEASE_COUNTER",
+    "MARKER",
+    "Numbering",
+    "index_key",
+    "original_versions",
+    "pack_index",
+]
 
-HIDDEN: Final = "\0etcd/"
+INTERNAL_PREFIX: Final = "\0etcd/"
 """The prefix of the engine's own keys. Nodes of all versions hide keys that start with a zero byte."""
-MARKER: Final = f"{HIDDEN}numbering"
-LEASE_COUNTER: Final = f"{HIDDEN}lease"
+MARKER: Final = f"{INTERNAL_PREFIX}numbering"
+LEASE_COUNTER: Final = f"{INTERNAL_PREFIX}lease"
 _ROW: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
 
 
@@ -58,7 +66,7 @@ class Numbering(NamedTuple):
 
 def index_key(revision: int) -> str:
     """Return the key of the index for the keys that were restored at a revision."""
-    return f"{HIDDEN}restored/{revision}"
+    return f"{INTERNAL_PREFIX}restored/{revision}"
 
 
 def pack_index(items: Iterable[Item]) -> bytes:
@@ -66,7 +74,7 @@ def pack_index(items: Iterable[Item]) -> bytes:
     return b"".join(_ROW.pack(_digest(item.key), item.version, item.created) for item in items)
 
 
-def look_up(index: bytes, key: str) -> tuple[int, int] | None:
+def original_versions(index: bytes, key: str) -> tuple[int, int] | None:
     """Return a key's original `version` and `created`; None if the index lacks the key."""
     at = index.find(_digest(key))
     return None if at < 0 else _ROW.unpack_from(index, at)[1:]

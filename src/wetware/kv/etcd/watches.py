@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.transaction import CompactedError, Event
 from wetware.kv.etcd.connection import RETRY_INTERVAL_SECONDS
-from wetware.kv.etcd.member import libraries
-from wetware.kv.etcd.numbering import HIDDEN, MARKER
+from wetware.kv.etcd.member import import_etcd_libraries
+from wetware.kv.etcd.numbering import INTERNAL_PREFIX, MARKER
 
 if TYPE_CHECKING:
     from wetware.kv.etcd.keyspace import EtcdKeyspace
@@ -47,7 +47,7 @@ class Watches:
 
     def __init__(self, keyspace: EtcdKeyspace) -> None:
         self._keyspace = keyspace
-        self._grpc: Any = libraries()[0]
+        self._grpc: Any = import_etcd_libraries()[0]
         self._idle: dict[_Stream, tuple[tuple[str, int], asyncio.TimerHandle]] = {}
 
     def close(self) -> None:
@@ -127,7 +127,7 @@ class Watches:
         """Read one response. Return its events and the last fully received version (0 if there is none)."""
         keyspace, offset = self._keyspace, stream.numbering.offset
         if stream.member is not keyspace.connection.current or stream.numbering != keyspace.numbering:
-            raise BrokenError("the stream is outdated")
+            raise BrokenError("the watch stream is outdated after a failover or a restore")
         try:
             async with keyspace.connection.pending():
                 response = await stream.call.read()
@@ -148,6 +148,6 @@ class Watches:
         found = [
             Event(key, None if each.type == each.DELETE else each.kv.value, each.kv.mod_revision + offset)
             for each in complete
-            if not (key := keyspace.name(each.kv)).startswith(HIDDEN)
+            if not (key := keyspace.name(each.kv)).startswith(INTERNAL_PREFIX)
         ]
         return found, complete[-1].kv.mod_revision + offset if complete else 0

@@ -49,7 +49,7 @@ __all__ = [
     "RESULT_RETENTION_SECONDS",
     "STATE",
 ]
-__all__ += ["ATTEMPTS", "BUILT_IN", "CANCEL", "DIGEST", "EARLY", "REGISTERED", "RUNTIME"]
+__all__ += ["ATTEMPTS", "BUILT_IN_NAMES", "CANCEL", "DIGEST", "EARLY", "REGISTERED", "RUNTIME"]
 __all__ += ["Ended", "Function", "Given", "Report", "State", "Wait"]
 __all__ += ["functions_of", "idempotency_key_of", "wait_number", "waits_in"]
 
@@ -65,7 +65,7 @@ CANCEL: Final = "cancel/"
 DIGEST: Final = "digest/"
 ATTEMPTS: Final = "attempts/"
 REGISTERED: Final = "registered/"
-BUILT_IN: Final = ("approve", "ask", "expect", "sleep")
+BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
 RUNTIME: Final = 2
 """The version of the guest runtime that this node starts functions with."""
@@ -74,7 +74,7 @@ RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
 
 _NO_LEASE: Final = -1
 """The placeholder `holder` that keeps older nodes from running a function; see `Function.content`."""
-_MARK: Final = "a newer version of wetware "
+_EXTENSION_MARKER: Final = "a newer version of wetware "
 
 
 def wait_number(text: str) -> int:
@@ -130,7 +130,7 @@ class Function(Task):
         lines: the source lines at which it waits.
         stays: what prevents its suspension; empty if nothing does.
         started: its start time, in seconds since the epoch.
-        named: see `has_later_names`.
+        named: see `needs_newer_node`.
         runtime: `RUNTIME` if nodes of format 4 cannot run it, else 0. The following fields are set only
             together with this one.
         unique: True if its idempotency keys and addresses include `start_id`.
@@ -172,7 +172,7 @@ class Function(Task):
             warnings=self.warnings,
             closed=self.closed,
         )
-        stays = [*self.stays, _MARK + Record.content(hidden).decode()]
+        stays = [*self.stays, _EXTENSION_MARKER + Record.content(hidden).decode()]
         visible = replace(self, holder=_NO_LEASE, due=math.inf, stays=stays, runtime=0, unique=False, waits=0)
         return Record.content(replace(visible, approvals=[], warnings=[], closed={}))
 
@@ -210,18 +210,18 @@ class Function(Task):
         function = replace(self, asks=asks, lines=list(report.lines), stays=list(report.stays))
         if not self.runtime:  # readers of format 4 would reject further fields
             return function
-        closed = {number: digest for number, digest in self._published().items() if number not in asks}
+        closed = {number: digest for number, digest in self._question_digests().items() if number not in asks}
         return replace(
             function, approvals=list(report.approvals), warnings=list(report.warnings), closed=closed
         )
 
-    def _published(self) -> dict[str, Any]:
+    def _question_digests(self) -> dict[str, Any]:
         """Return the digests of the questions that stored answers may refer to, by number."""
         return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
 
     def changed_questions(self, report: Report) -> list[str]:
         """Return the numbers of the waits whose question or recipient differs from an earlier attempt."""
-        published = self._published()
+        published = self._question_digests()
         return [
             number
             for number, (to, what) in report.asks.items()
@@ -253,7 +253,9 @@ class Function(Task):
         function = super(Function, cls).read(content)
         if function.holder == _NO_LEASE and function.stays:
             *stays, mark = function.stays
-            hidden = super(Function, cls).read(str(mark).removeprefix(_MARK).encode(errors="replace"))
+            hidden = super(Function, cls).read(
+                str(mark).removeprefix(_EXTENSION_MARKER).encode(errors="replace")
+            )
             function = replace(
                 function,
                 stays=stays,

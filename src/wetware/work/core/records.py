@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 __all__ = ["DONE", "FORM", "HOLDERS", "ITEM", "JOB", "JOBS", "OLD", "PROGRAM", "TURN", "USE", "WORK"]
-__all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "has_later_names"]
+__all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "needs_newer_node"]
 __all__ += ["RUNS", "DamagedRecordError", "Runs"]
 
 JOBS: Final = "jobs"
@@ -108,7 +108,7 @@ def _types(kind: type) -> dict[str, tuple[type, ...]]:
     }
 
 
-def has_later_names(spec: Mapping[str, Any], *more: str) -> bool:
+def needs_newer_node(spec: Mapping[str, Any], *more: str) -> bool:
     """Return whether a spec uses arguments that early nodes cannot resolve, or any of the names in `more`.
 
     If so, the record sets its field `named`, so that nodes of commit `3536b533` leave it to newer nodes.
@@ -179,7 +179,7 @@ class Use(Record):
         at_once: the maximum number of concurrent jobs in the cluster; 0 for no limit.
         rate: the maximum number of starts per second; 0 for no limit.
         keep: how long results are retained, in seconds; 0 for no expiry.
-        named: see `has_later_names`.
+        named: see `needs_newer_node`.
         grants: True if `spec` has durable capabilities, so that nodes of format 4 skip the queue.
     """
 

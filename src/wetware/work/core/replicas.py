@@ -16,7 +16,7 @@ Invariants:
 3. A replica that exits is restarted with exponential backoff. The backoff resets once the replica has run for
    `STABLE_SECONDS`.
 4. A replica stops for an update only after a node has accepted its successor. With `max_surge`, the successor
-   gets the replica's second slot (`twin_of`), and the replica stops only when the successor is ready.
+   gets the replica's second slot (`other_slot`), and the replica stops only when the successor is ready.
 
 Tests: `tests/work/test_replicas.py`.
 """
@@ -33,9 +33,19 @@ from wetware.work.core.records import Record, Task
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["COPY", "SERVICE", "VERSION", "Copy", "Service", "Step", "Version", "ended", "next_step"]
+__all__ = [
+    "COPY",
+    "SERVICE",
+    "VERSION",
+    "Copy",
+    "Service",
+    "Step",
+    "Version",
+    "next_step",
+    "records_after_exit",
+]
 __all__ += ["PLACEMENT", "Placement", "is_updating", "next_to_replace", "replica_of", "rolled_back"]
-__all__ += ["surplus", "twin_of"]
+__all__ += ["other_slot", "surplus_slot"]
 
 SERVICE: Final = "service"
 VERSION: Final = "version/"
@@ -78,7 +88,7 @@ class Version(Record):
         name: the program's file name.
         where: the placement conditions (see `placement.Condition`).
         spec: the arguments of each start, as `RemoteNode.spawn` takes them.
-        named: see `has_later_names`.
+        named: see `needs_newer_node`.
         max_surge: 1 if a new replica is ready before the old one stops, else 0.
         grants: True if `spec` has durable capabilities. Nodes of format 4 skip versions that set this field
             or `max_surge`.
@@ -150,12 +160,12 @@ def replica_of(slot: int) -> int:
     return slot % SECOND_SLOTS
 
 
-def twin_of(slot: int) -> int:
+def other_slot(slot: int) -> int:
     """Return the other slot of the same replica."""
     return slot + SECOND_SLOTS if slot < SECOND_SLOTS else replica_of(slot)
 
 
-def surplus(service: Service, copies: Mapping[int, Copy]) -> int | None:
+def surplus_slot(service: Service, copies: Mapping[int, Copy]) -> int | None:
     """Return a slot that is no longer needed after a scale-down or a replacement, or None."""
 
     def rank(slot: int) -> tuple[bool, bool, bool, int]:
@@ -163,7 +173,7 @@ def surplus(service: Service, copies: Mapping[int, Copy]) -> int | None:
         return copy.version == service.version, copy.ready, bool(copy.holder), -slot
 
     for slot, copy in copies.items():
-        twin = twin_of(slot)
+        twin = other_slot(slot)
         if replica_of(slot) >= service.copies:
             return slot
         if twin in copies and rank(twin) > rank(slot) and (copies[twin].ready or not copy.ready):
@@ -174,12 +184,12 @@ def surplus(service: Service, copies: Mapping[int, Copy]) -> int | None:
 def is_updating(service: Service, copies: Mapping[int, Copy]) -> bool:
     """Return True while an update or a rollback is under way."""
     outdated = any(copy.version != service.version for copy in copies.values())
-    return bool(service.before and copies) or outdated or surplus(service, copies) is not None
+    return bool(service.before and copies) or outdated or surplus_slot(service, copies) is not None
 
 
 def _is_between_steps(service: Service, copies: Mapping[int, Copy]) -> bool:
     new = [copy for copy in copies.values() if copy.version == service.version]
-    return all(copy.ready for copy in new) and not any(twin_of(slot) in copies for slot in copies)
+    return all(copy.ready for copy in new) and not any(other_slot(slot) in copies for slot in copies)
 
 
 def next_to_replace(service: Service, copies: Mapping[int, Copy]) -> int | None:
@@ -210,7 +220,7 @@ def next_step(service: Service, copies: Mapping[int, Copy], versions: int, numbe
     return Step.SETTLE if number == min(copies) and (service.before or versions > 1) else Step.NOTHING
 
 
-def ended(
+def records_after_exit(
     service: Service, copy: Copy, why: str, said: str, now: float, lasted: float
 ) -> tuple[Copy, Service]:
     """Return the new records of a replica and its service after the replica exited or failed to start.

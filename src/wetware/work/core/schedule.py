@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
     from wetware.work.core.records import Place, Task
 
-__all__ = ["Bounds", "Choice", "Schedule", "TurnTaken"]
+__all__ = ["Bounds", "Choice", "Schedule", "TurnUpdate"]
 
 CHOICE_WINDOW_TASKS: Final = 16
 """A node chooses at random among the first tasks of a queue: this many for each competing node."""
@@ -72,7 +72,7 @@ class Bounds(NamedTuple):
     spread_delay: float = 0.0
 
 
-class TurnTaken(NamedTuple):
+class TurnUpdate(NamedTuple):
     """The write of a queue's `Turn` record that is part of a claim.
 
     Attributes:
@@ -99,7 +99,7 @@ class Choice(NamedTuple):
     version: int
     holder: int = 0
     last: bool = False
-    turn: TurnTaken | None = None
+    turn: TurnUpdate | None = None
 
 
 class _TaskState(NamedTuple):
@@ -127,8 +127,8 @@ class Schedule:
         self.me = 0
         self._tasks: dict[Place, _TaskState] = {}
         self._bounds: dict[str, Bounds] = {}  # of each queue that has a program
-        self._taken: dict[str, _Turn] = {}
-        self._taking: set[str] = set()  # queues whose `Turn` record this node is writing
+        self._turn_records: dict[str, _Turn] = {}
+        self._pending_turn_writes: set[str] = set()  # queues whose `Turn` record this node is writing
         self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], Place]]]] = {}  # by priority
         self._paused: set[Place] = set()
         self._paused_queues: set[str] = set()
@@ -139,7 +139,7 @@ class Schedule:
         self._timers: list[tuple[float, Place, int]] = []
         self._limit_lifts_at = math.inf  # when a limit next allows a start
         self._held: dict[int, set[Place]] = defaultdict(set)
-        self._chosen: set[Place] = set()  # chosen, and unchanged in the store since then
+        self._chosen_tasks: set[Place] = set()  # chosen, and unchanged in the store since then
         self._holders: set[int] = set()
         self._accounts: dict[str, None] = {}  # accounts, in round-robin order
         self._queues: dict[str, dict[str, None]] = {}  # the queues of each account, in round-robin order
@@ -171,8 +171,8 @@ class Schedule:
 
     def turn(self, queue: str, until: float, version: int) -> None:
         """Note a change of a queue's `Turn` record. Version 0 means that it was deleted."""
-        self._taken[queue] = _Turn(version, until)
-        self._taking.discard(queue)
+        self._turn_records[queue] = _Turn(version, until)
+        self._pending_turn_writes.discard(queue)
 
     def created(self, place: Place, version: int) -> None:
         """Record the creation version of a task that has been modified since. Call this before `put`."""
@@ -218,7 +218,7 @@ class Schedule:
 
     def remove(self, place: Place) -> None:
         """Forget a task that has finished or was deleted."""
-        self._chosen.discard(place)
+        self._chosen_tasks.discard(place)
         known = self._tasks.get(place)
         if known is None:
             return
@@ -281,12 +281,12 @@ class Schedule:
             known = self._tasks[place]
             by_account[place.account] += 1
             self._forget_ready(place)
-            self._chosen.add(place)
+            self._chosen_tasks.add(place)
             last = known.begun >= bounds.tries
             counts[queue] += 1
             turn = self._take_turn(queue, now, counts[queue])
             chosen.append(Choice(place, known.version, known.holder, last, turn))
-        self._taking.update(choice.place.queue for choice in chosen if choice.turn)
+        self._pending_turn_writes.update(choice.place.queue for choice in chosen if choice.turn)
         return chosen
 
     def _wake(self, now: float) -> None:
@@ -316,55 +316,57 @@ class Schedule:
         if queue in self._paused_queues:
             return False
         bounds = self._bounds[queue]
-        if bounds.spread_delay and (waits := self._lead(queue)):
+        if bounds.spread_delay and (waits := self._load_imbalance(queue)):
             until = self._yielding_since.setdefault(queue, now) + waits * bounds.spread_delay
             if until > now:
                 self._limit_lifts_at = min(self._limit_lifts_at, until)
                 return False
-        if queue in self._taking:
+        if queue in self._pending_turn_writes:
             return False
         if bounds.at_once:
             running = sum(place.queue == queue for held in self._held.values() for place in held)
             if running + chosen >= bounds.at_once:
                 return False
         if bounds.rate:
-            free_at = self._used_until(queue, now, chosen) - BURST_SECONDS
+            free_at = self._next_allowed_start(queue, now, chosen) - BURST_SECONDS
             if free_at > now:
                 self._limit_lifts_at = min(self._limit_lifts_at, free_at)
                 return False
         return True
 
-    def _lead(self, queue: str) -> int:
+    def _load_imbalance(self, queue: str) -> int:
         """Return how far one more claim would put this node ahead of the least loaded node, in tasks.
 
         Returns 0 if this node runs no task of the queue yet.
         """
         counts = {number: sum(place.queue == queue for place in held) for number, held in self._held.items()}
-        mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen)
+        mine = counts.pop(self.me, 0) + sum(place.queue == queue for place in self._chosen_tasks)
         least = min((counts.get(number, 0) for number in self._holders if number != self.me), default=mine)
         return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAYS) if mine else 0
 
-    def _take_turn(self, queue: str, now: float, count: int) -> TurnTaken | None:
+    def _take_turn(self, queue: str, now: float, count: int) -> TurnUpdate | None:
         """Return the `Turn` write for a claim of `count` tasks, or None if the queue has no limit."""
         bounds = self._bounds[queue]
         if not bounds.at_once and not bounds.rate:
             return None
-        return TurnTaken(self._taken.get(queue, _Turn()).version, self._used_until(queue, now, count))
+        return TurnUpdate(
+            self._turn_records.get(queue, _Turn()).version, self._next_allowed_start(queue, now, count)
+        )
 
-    def _used_until(self, queue: str, now: float, count: int) -> float:
+    def _next_allowed_start(self, queue: str, now: float, count: int) -> float:
         """Return when the queue's rate limit next allows a start, if `count` tasks start now."""
         rate = self._bounds[queue].rate
         if not rate:
             return 0.0
-        turn, latest = self._taken.get(queue, _Turn()), now + BURST_SECONDS + 1 / rate
+        turn, latest = self._turn_records.get(queue, _Turn()), now + BURST_SECONDS + 1 / rate
         if turn.until > latest:  # it was written under a lower rate, which must no longer delay tasks
-            turn = self._taken[queue] = turn._replace(until=latest)
+            turn = self._turn_records[queue] = turn._replace(until=latest)
         return max(now, turn.until) + count / rate
 
     def give_back(self, choice: Choice, *, changed: bool = False) -> None:
         """Undo a choice whose claim failed. If `changed` is true, the task waits for its updated record."""
-        self._taking.discard(choice.place.queue)
-        self._chosen.discard(choice.place)
+        self._pending_turn_writes.discard(choice.place.queue)
+        self._chosen_tasks.discard(choice.place)
         known = self._tasks.get(choice.place)
         if not changed and known is not None and known.version == choice.version:
             self._make_ready(choice.place)

@@ -74,17 +74,17 @@ class Times(Task):
         if self.every:
             return self.due + (math.floor((now - self.due) / self.every) + 1) * self.every
         # In the hour that is repeated in autumn, the next wall-clock time may have passed already.
-        return next(time for time in self._times(now) if time > now)
+        return next(time for time in self._cron_times(now) if time > now)
 
-    def _until(self, now: float) -> float:
+    def _latest_run_time(self, now: float) -> float:
         """Return the latest run time from `due` up to `now`."""
         if self.every:
             return self.due + math.floor((now - self.due) / self.every) * self.every
-        earlier = self._times(now + 1, reverse=True)
+        earlier = self._cron_times(now + 1, reverse=True)
         # a run time after `now` would fire twice
         return max(next(time for time in earlier if time <= now), self.due)
 
-    def _times(self, now: float, *, reverse: bool = False) -> Iterator[float]:
+    def _cron_times(self, now: float, *, reverse: bool = False) -> Iterator[float]:
         """Yield the run times of the cron expression, starting near `now`."""
         from cronsim import CronSim
 
@@ -111,7 +111,7 @@ class Times(Task):
 
     def take(self, now: float) -> tuple[str, Job, Times]:
         """Fire a due schedule. Return the run time as text, the new job, and the updated schedule."""
-        at = dt.datetime.fromtimestamp(self._until(now), dt.UTC)
+        at = dt.datetime.fromtimestamp(self._latest_run_time(now), dt.UTC)
         label = at.isoformat(timespec="seconds").replace("+00:00", "Z")
         job = Job(item=self.item, priority=self.priority)
         last = label if self.skip_if_running else ""

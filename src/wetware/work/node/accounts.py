@@ -13,7 +13,7 @@ from wetware.services.outbound.grants import HTTP
 from wetware.serving.core.addresses import AddressGrants
 from wetware.work.core.quota import WorkQuota
 from wetware.work.core.records import WORK, Place
-from wetware.work.function_questions import reaches
+from wetware.work.function_questions import may_see_questions
 from wetware.work.node.secret_store import SECRETS
 
 if TYPE_CHECKING:
@@ -119,7 +119,7 @@ class WorkAccounts:
             recipient = recipient or PeerId.parse(person)
         if recipient is None or (grant := self._policy.grant_of(recipient)) is None:
             return False
-        return "questions" in grant and reaches(self._policy, account, recipient)
+        return "questions" in grant and may_see_questions(self._policy, account, recipient)
 
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
         """Return an account's HTTP capability, with secret headers by host. Raises if HTTP is not granted."""

@@ -25,22 +25,22 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.work.node.names import Accounts
 
-__all__ = ["Admission", "fitted_limits"]
+__all__ = ["Admission", "clamp_limits"]
 
 SESSION_REUSE_SECONDS: Final = 1.0
 """How long an account's jobs share one session. Creating a session takes as long as a small job."""
 
-_BOUNDED_BY_POLICY: Final = ("memory", "children", "descriptors", "deadline", "cpu", "output")
+_POLICY_LIMIT_NAMES: Final = ("memory", "children", "descriptors", "deadline", "cpu", "output")
 
 
-def fitted_limits(asked: Limits, allowed: Limits) -> Limits:
+def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
     """Return the limits of a run, with the defaults lowered to what the policy allows.
 
     Raises:
         RefusedError: a limit that was set explicitly is above the allowed one.
     """
     limits = with_default_limits(asked)
-    for name in _BOUNDED_BY_POLICY:
+    for name in _POLICY_LIMIT_NAMES:
         wanted, maximum = getattr(limits, name), getattr(allowed, name)
         if wanted is None or maximum is None or wanted <= maximum:
             continue
@@ -63,12 +63,12 @@ class Admission:
     def __init__(self, accounts: Accounts) -> None:
         self._accounts = accounts
         self._revoked: dict[tuple[str, int], str] = {}
-        self._recent: dict[str, AccountSession] = {}
+        self._cached_sessions: dict[str, AccountSession] = {}
 
     def revoke(self, account: PeerId, why: str) -> None:
         """Refuse the work of an account until the policy is reloaded."""
         self._revoked[str(account), self._accounts.policy_revision] = why
-        self._recent.pop(str(account), None)
+        self._cached_sessions.pop(str(account), None)
 
     def session(self, account: str) -> AccountSession:
         """Return a new session of an account."""
@@ -83,10 +83,12 @@ class Admission:
 
     def recent_session(self, account: str) -> AccountSession:
         """Return a session of an account that may be shared with other jobs."""
-        if account not in self._recent:
-            self._recent[account] = self.session(account)
-            asyncio.get_running_loop().call_later(SESSION_REUSE_SECONDS, self._recent.pop, account, None)
-        return self._recent[account]
+        if account not in self._cached_sessions:
+            self._cached_sessions[account] = self.session(account)
+            asyncio.get_running_loop().call_later(
+                SESSION_REUSE_SECONDS, self._cached_sessions.pop, account, None
+            )
+        return self._cached_sessions[account]
 
     def check(self, account: str, spec: Mapping[str, Any]) -> Limits:
         """Check that this node grants everything that the stored arguments need.
@@ -120,7 +122,7 @@ class Admission:
                     f"this node does not grant the address {settings.address}: start it with "
                     f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
                 )
-        return fitted_limits(asked, most_of(grant.limits))
+        return clamp_limits(asked, most_of(grant.limits))
 
     async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse work with these arguments, or "" if it would accept it."""

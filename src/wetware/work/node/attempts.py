@@ -14,20 +14,20 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
 
 __all__ = [
+    "drop_last_attempt",
+    "end_attempt",
     "error_text",
     "last_node",
-    "read_stored",
-    "with_ended",
-    "with_lost",
-    "with_started",
-    "without_last",
+    "mark_lost_attempts",
+    "read_stored_attempts",
+    "start_attempt",
 ]
 
 MAX_STORED_ATTEMPTS: Final = 20
 MAX_ERROR_LENGTH: Final = 500
 
 
-def read_stored(item: Item | None) -> Runs:
+def read_stored_attempts(item: Item | None) -> Runs:
     """Return the well-formed attempts in a record. An account can write anything into its records."""
     try:
         runs = Runs() if item is None else Runs.read(item.value)
@@ -37,23 +37,23 @@ def read_stored(item: Item | None) -> Runs:
     return Runs(attempts, trace=runs.trace)
 
 
-def with_lost(runs: Runs) -> Runs:
+def mark_lost_attempts(runs: Runs) -> Runs:
     """Mark each unfinished attempt as failed because its node was lost."""
     return replace(runs, attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
 
 
-def with_started(runs: Runs, number: int, node: str, now: float) -> Runs:
+def start_attempt(runs: Runs, number: int, node: str, now: float) -> Runs:
     """Append a new attempt, and drop the oldest ones beyond the limit."""
     return replace(runs, attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
 
 
-def with_ended(runs: Runs, error: str, now: float) -> Runs:
+def end_attempt(runs: Runs, error: str, now: float) -> Runs:
     """End the last attempt; `error` is empty if it succeeded."""
     last = [[*attempt[:3], now, error[:MAX_ERROR_LENGTH]] for attempt in runs.attempts[-1:]]
     return replace(runs, attempts=[*runs.attempts[:-1], *last])
 
 
-def without_last(runs: Runs) -> Runs:
+def drop_last_attempt(runs: Runs) -> Runs:
     """Drop the last attempt, whose program never started."""
     return replace(runs, attempts=runs.attempts[:-1])
 

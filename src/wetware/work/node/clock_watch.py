@@ -31,12 +31,12 @@ class ClockWatch:
     """Detects jumps of the wall clock."""
 
     def __init__(self) -> None:
-        self._trusted = self._seen = _offset()
+        self._trusted = self._last_offset = _offset()
 
     def is_plausible(self) -> bool:
         """Return whether the clock can be trusted now, and log any jump since the last call."""
         offset = _offset()
-        jump, self._seen = offset - self._seen, offset
+        jump, self._last_offset = offset - self._last_offset, offset
         plausible = abs(offset - self._trusted) <= MAX_PLAUSIBLE_JUMP_SECONDS
         if plausible:
             self._trusted = offset

@@ -45,7 +45,7 @@ from wetware.work.core.functions import (
 )
 from wetware.work.core.records import Place
 from wetware.work.core.schedule import Bounds
-from wetware.work.node.attempts import read_stored, with_lost, with_started
+from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
 from wetware.work.node.function_turn import Turn
 from wetware.work.node.task_runner import Claim, TaskRunner
 
@@ -97,13 +97,13 @@ class FunctionRunner(TaskRunner[Function]):
         super().__init__(worker, room or 2 * (os.cpu_count() or 1))
         self.session = session
         self.sessions = sessions
-        self._known: dict[Place, tuple[Function, int]] = {}
+        self._function_records: dict[Place, tuple[Function, int]] = {}
         self._messages: defaultdict[Place, set[str]] = defaultdict(set)
         self._states: dict[Place, str] = {}
-        self._releasing: set[asyncio.Task[None]] = set()
+        self._release_tasks: set[asyncio.Task[None]] = set()
         self.staying: set[Place] = set()
         self.ending: set[Place] = set()
-        self._ended: dict[Place, float] = {}
+        self._finish_times: dict[Place, float] = {}
         self._counts = Counter[str]()  # the number of functions of each account, by queue
 
     @property
@@ -113,29 +113,29 @@ class FunctionRunner(TaskRunner[Function]):
     # --- changes in the store
     def forget(self) -> None:
         super().forget()
-        self._known.clear()
-        self._ended.clear()
+        self._function_records.clear()
+        self._finish_times.clear()
         self._counts.clear()
         self._messages.clear()
 
     def on_synced(self) -> None:
-        for place in self._states.keys() - self._known.keys():  # ended while changes were missed
+        for place in self._states.keys() - self._function_records.keys():  # ended while changes were missed
             self._state_changed(place, "")
 
     def on_record(self, place: Place, value: bytes | None, version: int) -> None:
         name, _, rest = place.key.partition("/")
         function = place._replace(kind=FUNCTION, key=name)
         if place.kind == ENDED:
-            self._ended.pop(place, None)
+            self._finish_times.pop(place, None)
             if value is not None:
-                self._ended[place] = Ended.read(value).at
+                self._finish_times[place] = Ended.read(value).at
         elif place.kind == STATE:
             self._state_changed(function, "" if value is None else State.read(value).cid)
         elif value is None:
             self._messages.get(function, set()).discard(f"{place.kind}{rest}")
         else:
             self._messages[function].add(f"{place.kind}{rest}")
-            if function in self._known:
+            if function in self._function_records:
                 self._schedule(function)
 
     def answers(self, place: Place, task: Function) -> tuple[set[str], set[str]]:
@@ -165,8 +165,8 @@ class FunctionRunner(TaskRunner[Function]):
             releasing = asyncio.create_task(
                 self.release(previous, place.account), name="release a function's state"
             )
-            self._releasing.add(releasing)
-            releasing.add_done_callback(self._releasing.discard)
+            self._release_tasks.add(releasing)
+            releasing.add_done_callback(self._release_tasks.discard)
 
     async def release(self, cid: str, account: str) -> None:
         """Release a saved state that no record refers to."""
@@ -177,19 +177,19 @@ class FunctionRunner(TaskRunner[Function]):
 
     async def stop(self) -> None:
         await super().stop()
-        if self._releasing:
-            await asyncio.wait(self._releasing)
+        if self._release_tasks:
+            await asyncio.wait(self._release_tasks)
 
     def on_task(self, place: Place, task: Function | None, version: int) -> None:
-        self._counts[place.queue] += (task is not None) - (place in self._known)
+        self._counts[place.queue] += (task is not None) - (place in self._function_records)
         if task is None:
-            self._known.pop(place, None)
+            self._function_records.pop(place, None)
             self._messages.pop(place, None)
             for (each, _), execution in self.running.items():
                 if each == place and place not in self.ending:  # a client has removed it
                     execution.cancel()
         else:
-            self._known[place] = task, version
+            self._function_records[place] = task, version
             self.schedule.use(place.queue, Bounds(MAX_ATTEMPTS_PER_TURN))
         super().on_task(place, task, version)
         if task is not None:
@@ -197,7 +197,7 @@ class FunctionRunner(TaskRunner[Function]):
 
     def _schedule(self, place: Place) -> None:
         """Make a suspended function due if it has an answer or was cancelled."""
-        task, version = self._known[place]
+        task, version = self._function_records[place]
         if self.is_cancelled(place, task):
             self.end_hold(place)  # ending it needs nothing that this node refuses
         answered = self.has_answer(place, task)
@@ -215,10 +215,10 @@ class FunctionRunner(TaskRunner[Function]):
     async def prepare_claim(self, place: Place, task: Function) -> Claim:
         key = str(place._replace(kind=ATTEMPTS))
         needed = task.turn or task.begun or tracing.is_enabled()  # a new record has only the trace link
-        runs = with_lost(read_stored(await self.worker.read(key) if needed else None))
+        runs = mark_lost_attempts(read_stored_attempts(await self.worker.read(key) if needed else None))
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
         claim = await super().prepare_claim(place, task)
-        claim.put[key] = with_started(runs, number, self.worker.name, time.time()).content()
+        claim.put[key] = start_attempt(runs, number, self.worker.name, time.time()).content()
         return claim
 
     def claimed(self, task: Function) -> Function:
@@ -246,7 +246,7 @@ class FunctionRunner(TaskRunner[Function]):
     async def _delete_expired_results(self) -> None:
         """Delete a batch of expired results."""
         long_ago = time.time() - RESULT_RETENTION_SECONDS
-        old = [place for place, at in self._ended.items() if at < long_ago][: MAX_KEYS // 3]
+        old = [place for place, at in self._finish_times.items() if at < long_ago][: MAX_KEYS // 3]
         if old:
             await self.worker.write(
                 {}, {}, [str(at._replace(kind=kind)) for at in old for kind in (ENDED, DIGEST, ATTEMPTS)]

@@ -28,7 +28,7 @@ from wetware.wasm.limits import Limits
 from wetware.work.core.functions import (
     ANSWER,
     ATTEMPTS,
-    BUILT_IN,
+    BUILT_IN_NAMES,
     CANCEL,
     EARLY,
     ENDED,
@@ -46,9 +46,16 @@ from wetware.work.core.functions import (
 from wetware.work.core.records import HOLDERS, Place, Runs
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.account_node import AccountNode
-from wetware.work.node.attempts import error_text, last_node, read_stored, with_ended, with_lost, without_last
-from wetware.work.node.names import probe_capacity, resolved
-from wetware.work.results import MAX_OUTPUT_BYTES, pack_whole
+from wetware.work.node.attempts import (
+    drop_last_attempt,
+    end_attempt,
+    error_text,
+    last_node,
+    mark_lost_attempts,
+    read_stored_attempts,
+)
+from wetware.work.node.names import probe_capacity, resolve_spec
+from wetware.work.results import MAX_OUTPUT_BYTES, pack_result
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
@@ -70,14 +77,14 @@ CANCEL_GRACE_SECONDS: Final = 10.0
 FIRST_RETRY_SECONDS: Final = 1.0
 MAX_RETRY_SECONDS: Final = 60.0
 # These snippets bind no global names, which belong to the user. They also work in sessions of older nodes.
-_GUEST: Final = "__import__('wetware.guest.functions').guest.functions"
+_GUEST_MODULE: Final = "__import__('wetware.guest.functions').guest.functions"
 BEGIN_SNIPPET: Final = (
-    f"{{source}}\nawait {_GUEST}.begin({{name!r}}, {{function}}, __arguments, {{{{}}}}, "
+    f"{{source}}\nawait {_GUEST_MODULE}.begin({{name!r}}, {{function}}, __arguments, {{{{}}}}, "
     f"{REPORT_INTERVAL_SECONDS})"
 )
-RESUME_SNIPPET: Final = f"await {_GUEST}.go_on(__answers, {REPORT_INTERVAL_SECONDS})"
-CANCEL_SNIPPET: Final = f"{_GUEST}._mine().task.cancel()\n{RESUME_SNIPPET}"
-RESULT_SNIPPET: Final = f"{_GUEST}.result()"
+RESUME_SNIPPET: Final = f"await {_GUEST_MODULE}.go_on(__answers, {REPORT_INTERVAL_SECONDS})"
+CANCEL_SNIPPET: Final = f"{_GUEST_MODULE}._mine().task.cancel()\n{RESUME_SNIPPET}"
+RESULT_SNIPPET: Final = f"{_GUEST_MODULE}.result()"
 _SLEEP_MARKER: Final = re.compile(rb"\0place ([^\n]*)\n")  # written by `guest/functions.py`
 
 _log: Final = logging.getLogger("wetware.jobs")
@@ -126,13 +133,13 @@ class Turn:
         self._task = task
         self._fence = task.fence or version
         self._version = version
-        self._given = Given()
+        self._definition = Given()
         self._state = State()
         self._runs = Runs()
         self._traced: Traced | None = None
         self._attempts_key = str(place._replace(kind=ATTEMPTS))
         self._last_wait = task.waits
-        self._cancel_by = math.inf  # finite once the cancellation was delivered
+        self._cancel_deadline = math.inf  # finite once the cancellation was delivered
 
     async def run(self) -> None:
         """Run the turn. Raises `WetwareError` if the function has failed and no result was written."""
@@ -154,7 +161,7 @@ class Turn:
             except NodeLostError:
                 raise
             except (WetwareError, OSError) as error:  # none of the function's code has run
-                await self._refused(error)
+                await self._handle_start_error(error)
                 return
             self._runner.started(self._place)
             try:
@@ -170,21 +177,21 @@ class Turn:
         place, task, runner = self._place, self._task, self._runner
         node = runner.session(place.account)
         left_out = NEW_SESSION_ARGUMENTS if self._state.cid else ()
-        given = {name: what for name, what in self._given.spec.items() if name not in left_out}
+        given = {name: what for name, what in self._definition.spec.items() if name not in left_out}
         if self._worker.admission is not None:
             # Only the memory: the deadline of a run does not apply to a function.
             memory = self._worker.admission.check(place.account, given).memory
             if memory < (asked := Limits.of(given.get("limits"))).memory:
                 given["limits"] = replace(asked, memory=memory)
         identity = place._replace(key=task.identity(place.key))
-        return node, await resolved(node, given, partial(idempotency_key_of, identity, task.turn))
+        return node, await resolve_spec(node, given, partial(idempotency_key_of, identity, task.turn))
 
     async def _session(self) -> Session:
         node, spec = await self._prepare()
         spawner = AccountNode(node, self._runner.sessions, self._place.account)
         return Session(spawner, NO_TIMEOUT_SECONDS, spec, self._state.cid or None)
 
-    async def _rehearse(self) -> None:
+    async def _probe_start(self) -> None:
         """Check that a deferred function could start, without resuming it.
 
         Resuming it here could run its code without a claim.
@@ -222,14 +229,16 @@ class Turn:
                 return
             if sent.get("done"):
                 last = await self._run(python, RESULT_SNIPPET, {})
-                cancelled = self._cancel_by < math.inf and "CancelledError" in last.stderr
+                cancelled = self._cancel_deadline < math.inf and "CancelledError" in last.stderr
                 await self.end(Killed() if cancelled else last.reason, last)
                 return
             report = self._with_warnings(Report.parse(sent))
             task = self._task.with_report(report, time.time())
             self._last_wait = max(self._last_wait, task.last_wait)
             if len(task.content()) > MAX_TRANSACTION // 2:
-                raise LimitError(f"its open questions exceed {MAX_TRANSACTION // 2} bytes: shorten them")
+                raise LimitError(
+                    f"the function's open questions exceed {MAX_TRANSACTION // 2} bytes: shorten them"
+                )
             # A yes to "pay 150?" must not approve the "pay 99999?" that a repeated turn asks in its place.
             if (changed := self._task.changed_questions(report)) and not await self._commit(
                 replace(task, fence=self._fence),
@@ -237,7 +246,9 @@ class Turn:
             ):
                 return
             if self._is_cancelled():
-                if self._cancel_by < math.inf:  # cleanup is never suspended: it has only the grace period
+                if (
+                    self._cancel_deadline < math.inf
+                ):  # cleanup is never suspended: it has only the grace period
                     await asyncio.sleep(REPORT_INTERVAL_SECONDS / 4)
             # Answers that have already arrived belong to this turn. Otherwise a repeated turn could stop
             # earlier than its first attempt did, and make the same calls again with the idempotency keys of
@@ -248,7 +259,9 @@ class Turn:
                         return
                 elif report.until == math.inf and not report.asks:
                     await self.end(
-                        Trapped(f"deadlock: it has no timer and expects no answer: {', '.join(report.lines)}")
+                        Trapped(
+                            f"deadlock: the function has no timer and expects no answer: {', '.join(report.lines)}"
+                        )
                     )
                     return
                 elif await self._suspend(python, report):
@@ -260,18 +273,18 @@ class Turn:
 
     async def _read(self) -> None:
         """Load the function's attempts, source and arguments, and its last saved state."""
-        self._runs = read_stored(await self._worker.read(self._attempts_key))
+        self._runs = read_stored_attempts(await self._worker.read(self._attempts_key))
         if (found := await self._worker.read(str(self._place._replace(kind=GIVEN)))) is not None:
-            self._given = Given.read(found.value)
+            self._definition = Given.read(found.value)
         if (found := await self._worker.read(str(self._place._replace(kind=STATE)))) is not None:
             self._state = State.read(found.value)
 
     async def _begin(self, python: Session) -> Result:
-        given = self._given
+        given = self._definition
         variables = {
             name for kind in ("values", "capabilities", "grants") for name in given.spec.get(kind) or ()
         }
-        if names := [name for name in BUILT_IN if name in given.source and name not in variables]:
+        if names := [name for name in BUILT_IN_NAMES if name in given.source and name not in variables]:
             await python.import_built_ins(names)
         name = self._task.identity(self._place.key)
         source = BEGIN_SNIPPET.format(source=given.source, name=name, function=given.name)
@@ -279,8 +292,8 @@ class Turn:
 
     async def _resume(self, python: Session, task: Function | None) -> Result:
         """Resume the function with the answers to the waits of `task`, or of the saved state if None."""
-        if self._cancel_by == math.inf and self._is_cancelled():
-            self._cancel_by = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
+        if self._cancel_deadline == math.inf and self._is_cancelled():
+            self._cancel_deadline = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
             return await self._run(python, CANCEL_SNIPPET, {"__answers": {}})
         stored, early = self._runner.answers(self._place, self._task)
         # The record may list the waits of a lost attempt instead of those of the saved state.
@@ -304,7 +317,7 @@ class Turn:
 
         Raises `TimeoutError` if the function was cancelled and its grace period has expired.
         """
-        loop, deadline = asyncio.get_running_loop(), self._cancel_by
+        loop, deadline = asyncio.get_running_loop(), self._cancel_deadline
         if loop.time() > deadline:
             raise TimeoutError
         running = asyncio.ensure_future(python.run(source, values=values, timeout=NO_TIMEOUT_SECONDS))
@@ -381,7 +394,7 @@ class Turn:
             if wait_number(number) <= self._last_wait and number not in task.asks
         ]
         put, batch = {str(self._place): task.content(), state_key: state}, MAX_KEYS // 2
-        put[self._attempts_key] = with_ended(self._runs, "", time.time()).content()
+        put[self._attempts_key] = end_attempt(self._runs, "", time.time()).content()
         try:
             saved = bool(
                 await self._worker.write({str(self._place): self._version}, put, used[:batch], [cid])
@@ -424,7 +437,7 @@ class Turn:
         self._task, self._version = task, found.version
         return True
 
-    async def _refused(self, error: Exception) -> None:
+    async def _handle_start_error(self, error: Exception) -> None:
         """Leave the turn to other nodes, and store why this one cannot start it."""
         if self._is_cancelled():
             await self.end(Killed())
@@ -433,9 +446,9 @@ class Turn:
         if classify(error) is StartError.INVALID and not self._task.turn:
             await self.end(Trapped(str(error)))
             return
-        self._runner.hold(self._place, error, self._rehearse)
+        self._runner.hold(self._place, error, self._probe_start)
         task = replace(self._task, begun=self._task.begun - 1, holder=0, fence=0)
-        put = {str(self._place): task.content(), self._attempts_key: without_last(self._runs).content()}
+        put = {str(self._place): task.content(), self._attempts_key: drop_last_attempt(self._runs).content()}
         await self._worker.write_when_possible({str(self._place): self._version}, put)
 
     async def give_up(self, holder: int) -> None:
@@ -456,7 +469,7 @@ class Turn:
             memory=state.memory,
             seconds=time.time() - self._task.started,
         )
-        content, blobs = await pack_whole(
+        content, blobs = await pack_result(
             whole,
             None,
             begun=self._task.turn + 1,
@@ -469,7 +482,7 @@ class Turn:
         error = "" if whole.ok else error_text(reason, "" if result is None else result.stderr)
         if self._traced is not None:
             self._traced.ended(reason, ok=whole.ok)
-        runs = with_lost(self._runs) if free else with_ended(self._runs, error, time.time())
+        runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())
         # `results` expects the attempts to precede the result.
         put = {self._attempts_key: runs.content()}
         put[str(place._replace(kind=ENDED))] = Ended(content, time.time()).content()

@@ -45,17 +45,17 @@ from wetware.work.core.records import ITEM as ITEM_BLOB
 from wetware.work.core.schedule import Bounds
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.attempts import (
+    drop_last_attempt,
+    end_attempt,
     error_text,
     last_node,
-    read_stored,
-    with_ended,
-    with_lost,
-    with_started,
-    without_last,
+    mark_lost_attempts,
+    read_stored_attempts,
+    start_attempt,
 )
-from wetware.work.node.names import content_of, probe_capacity, resolved
+from wetware.work.node.names import content_of, probe_capacity, resolve_spec
 from wetware.work.node.task_runner import Claim, TaskRunner
-from wetware.work.results import Packed, pack, pack_whole
+from wetware.work.results import PackedResult, pack, pack_result
 from wetware.work.trace_links import task_span
 
 if TYPE_CHECKING:
@@ -100,14 +100,14 @@ class JobRunner(TaskRunner[Job]):
     ) -> None:
         super().__init__(worker, room or 2 * (os.cpu_count() or 1))
         self._session = session
-        self._uses: dict[str, dict[str, Use]] = {}
-        self._writing: set[Place] = set()
+        self._queue_programs: dict[str, dict[str, Use]] = {}
+        self._writing_results: set[Place] = set()
         self._runs: dict[Place, Runs] = {}  # of the jobs that this node claims or runs
 
     @property
     def free_slots(self) -> int:
         """The number of jobs that can start now. A job whose result is being written takes no slot."""
-        return super().free_slots + len(self._writing)
+        return super().free_slots + len(self._writing_results)
 
     @property
     def finishing(self) -> list[asyncio.Task[None]]:
@@ -120,15 +120,15 @@ class JobRunner(TaskRunner[Job]):
             return _DamagedJob(problem=str(error))
 
     def has_queue(self, target: Place) -> bool:
-        return self._use(target.queue) is not None
+        return self._queue_program(target.queue) is not None
 
     def check_queue(self, queue: str) -> None:
-        if self.worker.admission is not None and (use := self._use(queue)) is not None:
+        if self.worker.admission is not None and (use := self._queue_program(queue)) is not None:
             self.worker.admission.check(queue.split("/")[1], use.spec)
 
     def on_task(self, place: Place, task: Job | None, version: int) -> None:
         super().on_task(place, task, version)
-        if task is None and place not in self._writing:  # it was cancelled or removed
+        if task is None and place not in self._writing_results:  # it was cancelled or removed
             for (each, _), execution in self.running.items():
                 if each == place:
                     execution.cancel()
@@ -138,52 +138,54 @@ class JobRunner(TaskRunner[Job]):
     async def _stored_runs(self, place: Place, task: Job) -> Runs:
         """Return the previous attempts of a job."""
         needed = task.begun or tracing.is_enabled()  # before the first attempt, it has only the trace link
-        stored = read_stored(await self.worker.read(str(place._replace(kind=RUNS))) if needed else None)
+        stored = read_stored_attempts(
+            await self.worker.read(str(place._replace(kind=RUNS))) if needed else None
+        )
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
-        return with_lost(Runs(attempts, task.priority, task.files, stored.trace))
+        return mark_lost_attempts(Runs(attempts, task.priority, task.files, stored.trace))
 
     async def prepare_claim(self, place: Place, task: Job) -> Claim:
         runs, claim = await self._stored_runs(place, task), await super().prepare_claim(place, task)
-        runs = self._runs[place] = with_started(runs, task.begun + 1, self.worker.name, time.time())
+        runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.worker.name, time.time())
         claim.put[str(place._replace(kind=RUNS))] = runs.content()
         return claim
 
     def forget(self) -> None:
         super().forget()
-        self._uses = {}
+        self._queue_programs = {}
 
     def on_record(self, place: Place, value: bytes | None, version: int) -> None:
         if place.kind == TURN:
             self.schedule.turn(place.queue, 0.0 if value is None else Turn.read(value).until, version)
         else:
-            uses = self._uses.setdefault(place.queue, {})
+            uses = self._queue_programs.setdefault(place.queue, {})
             uses.pop(place.kind, None)
             try:
                 if value is not None:
                     uses[place.kind] = Use.read(value)
             finally:
-                use = self._use(place.queue)
+                use = self._queue_program(place.queue)
                 bounds = None if use is None else Bounds(use.tries, use.at_once, use.rate)
                 self.schedule.use(place.queue, bounds)
                 self.end_hold(Place(place.queue, JOB))  # the new settings may not have the old obstacle
                 self.admits(place)
 
-    def _use(self, queue: str) -> Use | None:
+    def _queue_program(self, queue: str) -> Use | None:
         """Return the program of a queue.
 
         `USE` wins, since the oldest clients write it without deleting `PROGRAM`.
         """
-        uses = self._uses.get(queue, {})
+        uses = self._queue_programs.get(queue, {})
         return uses.get(USE) or uses.get(PROGRAM)
 
     async def do(self, place: Place, task: Job, version: int) -> None:
-        use = self._use(place.queue)
+        use = self._queue_program(place.queue)
         runs = self._runs.pop(place, None) or await self._stored_runs(place, task)
         if use is None:  # it was removed meanwhile
             await self._give_back(place, version, task, runs)
             return
         if (full := self.worker.quota.exceeded(place.account)) is not None:
-            await self._fail(place, version, task, with_ended(runs, str(full), time.time()), full)
+            await self._fail(place, version, task, end_attempt(runs, str(full), time.time()), full)
             return
         try:
             with task_span(place, runs) as traced:
@@ -196,23 +198,23 @@ class JobRunner(TaskRunner[Job]):
         except Exception as error:  # noqa: BLE001 - or the job would count as running for ever
             if classify(error) is StartError.INVALID:
                 reason = Trapped(str(error) if isinstance(error, WetwareError) else repr(error))
-                await self._fail(place, version, task, with_ended(runs, str(reason), time.time()), reason)
+                await self._fail(place, version, task, end_attempt(runs, str(reason), time.time()), reason)
             else:
                 # A missing blob concerns this job alone; a lack of capacity concerns the next one, too.
                 target = place if task.large or task.files else place._replace(key="")
-                self.hold(target, error, partial(self._rehearse, place, task))
+                self.hold(target, error, partial(self._probe_start, place, task))
                 await self._give_back(place, version, task, runs)
             return
         if isinstance(result.reason, Shutdown | NodeLost):
             return
         self.review_holds(freed=True)
         self.started(place)
-        runs = with_ended(runs, "" if result.ok else error_text(result.reason, result.stderr), time.time())
+        runs = end_attempt(runs, "" if result.ok else error_text(result.reason, result.stderr), time.time())
         if not result.ok and task.begun < use.tries:
             due = time.time() + exponential(task.begun - 1, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
             await self._write(place, version, replace(task, holder=0, due=due), runs)
             return
-        packed = await pack_whole(
+        packed = await pack_result(
             result, _item_of(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
         )
         await self._end(place, version, task, packed, runs)
@@ -230,12 +232,12 @@ class JobRunner(TaskRunner[Job]):
             use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
         return node, use, item
 
-    async def _rehearse(self, place: Place, task: Job) -> None:
+    async def _probe_start(self, place: Place, task: Job) -> None:
         """Check that a deferred job could start, without running it.
 
         Raises the same errors as a real start.
         """
-        if (use := self._use(place.queue)) is not None:
+        if (use := self._queue_program(place.queue)) is not None:
             node, use, _ = await self._prepare(place, task, use)
             await _run_nothing(node, use)
 
@@ -253,22 +255,24 @@ class JobRunner(TaskRunner[Job]):
         self, place: Place, version: int, task: Job, runs: Runs, reason: ExitReason, *, free: int = 0
     ) -> None:
         """Fail a job without output or value."""
-        packed = Packed(pack(reason, _item_of(task), begun=task.begun), [task.large] if task.large else [])
+        packed = PackedResult(
+            pack(reason, _item_of(task), begun=task.begun), [task.large] if task.large else []
+        )
         await self._end(place, version, task, packed, runs, free=free)
 
     async def _end(
-        self, place: Place, version: int, task: Job, result: Packed, runs: Runs, *, free: int = 0
+        self, place: Place, version: int, task: Job, result: PackedResult, runs: Runs, *, free: int = 0
     ) -> None:
         """Replace a job with its result, if its record still has this version."""
         done, old = str(place._replace(kind=DONE)), str(place._replace(kind=OLD))
         expect = {str(place): version, **({f"{HOLDERS}{free}": 0} if free else {})}
         put = {str(place._replace(kind=RUNS)): runs.content(), done: result.content}
         delete = [str(place), str(place._replace(kind=ITEM_BLOB))]
-        if (use := self._use(place.queue)) is not None and use.keep:
+        if (use := self._queue_program(place.queue)) is not None and use.keep:
             put[old] = Task(due=time.time() + use.keep).content()
         else:
             delete.append(old)  # the expiry of an earlier result with this key
-        self._writing.add(place)
+        self._writing_results.add(place)
         self.wakeup.set()
         try:
             blobs = [*result.blobs, task.files] if task.files else result.blobs
@@ -277,11 +281,11 @@ class JobRunner(TaskRunner[Job]):
             except WetwareError as error:  # the store is full, or a blob cannot be replicated
                 reason = Trapped(f"the job has ended, but its result could not be stored: {error}")
                 fallback = {**put, done: pack(reason, _item_of(task), begun=task.begun)}
-                await self._store_either(expect, put, fallback, delete, blobs)
+                await self._store_result_or_fallback(expect, put, fallback, delete, blobs)
         finally:
-            self._writing.discard(place)
+            self._writing_results.discard(place)
 
-    async def _store_either(
+    async def _store_result_or_fallback(
         self,
         expect: dict[str, int],
         whole: dict[str, bytes],
@@ -301,7 +305,9 @@ class JobRunner(TaskRunner[Job]):
 
     async def _give_back(self, place: Place, version: int, task: Job, runs: Runs) -> None:
         """Release a job that has not started. The claim does not count as an attempt."""
-        await self._write(place, version, replace(task, begun=task.begun - 1, holder=0), without_last(runs))
+        await self._write(
+            place, version, replace(task, begun=task.begun - 1, holder=0), drop_last_attempt(runs)
+        )
 
     async def _write(self, place: Place, version: int, job: Job, runs: Runs) -> None:
         put = {str(place): job.content(), str(place._replace(kind=RUNS)): runs.content()}
@@ -314,19 +320,19 @@ def _item_of(task: Job) -> Any:
 
 async def _run_nothing(node: AccountSession, use: Use) -> None:
     """Start an empty program with the arguments of a queue."""
-    spec = await resolved(node, use.spec)
+    spec = await resolve_spec(node, use.spec)
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 
 
 async def _run(node: AccountSession, use: Use, item: Any) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
-    spec = await resolved(node, use.spec)
+    spec = await resolve_spec(node, use.spec)
     if isinstance(use.source, str):
         return await run(node, use.source, **{**spec, "values": {**(spec.get("values") or {}), ITEM: item}})
     arguments = [item] if isinstance(item, str) else item
     if not (isinstance(arguments, list) and all(isinstance(each, str) for each in arguments)):
         raise LocalError(
-            "the item of a program file's job must be its arguments: a string or a list of strings"
+            "invalid job item: a program file gets it as its arguments, so use a string or a list of strings"
         )
     with tempfile.TemporaryDirectory(prefix="ww-job-") as folder:
         program = Path(folder, f"job{use.suffix}")

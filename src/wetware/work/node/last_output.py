@@ -13,12 +13,12 @@ if TYPE_CHECKING:
 __all__ = ["last_output"]
 
 
-class _Logged(Protocol):
+class _ProcessWithLog(Protocol):
     def log(self, *, stderr: bool, offset: int) -> Awaitable[tuple[int, bytes, bool]]:
         """Return the captured output from an offset on."""
 
 
-async def last_output(process: _Logged, max_bytes: int) -> str:
+async def last_output(process: _ProcessWithLog, max_bytes: int) -> str:
     """Return the last `max_bytes` of stdout and of stderr as text; empty if the node has captured none."""
     found = b""
     for stderr in (False, True):

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from wetware.serving.settings import Serve
     from wetware.work.core.quota import WorkQuota
 
-__all__ = ["AccountSession", "Accounts", "content_of", "probe_capacity", "resolved"]
+__all__ = ["AccountSession", "Accounts", "content_of", "probe_capacity", "resolve_spec"]
 
 _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
 
@@ -79,7 +79,7 @@ class AccountSession(RemoteNode):
         self.http_with = partial(accounts.http, account)
 
 
-async def resolved(
+async def resolve_spec(
     node: AccountSession,
     spec: Mapping[str, Any],
     number: Callable[[str, str, bytes, int], str] = lambda *_: "",
@@ -101,11 +101,13 @@ async def resolved(
     if found.pop("network", False):
         held |= node.network
     if hosts := found.pop("secret_headers", None):
-        held[HTTP] = node.http_with({host: await _values(node, names) for host, names in hosts.items()})
+        held[HTTP] = node.http_with(
+            {host: await _secret_values(node, names) for host, names in hosts.items()}
+        )
     if held:
         found["capabilities"] = held
     if variables := found.pop("secrets", None):
-        found["env"] = {**(found.get("env") or {}), **await _values(node, variables)}
+        found["env"] = {**(found.get("env") or {}), **await _secret_values(node, variables)}
     if dirs := found.get("dirs"):
         found["dirs"] = {path: await _volume(node, given) for path, given in dirs.items()}
     return found
@@ -117,7 +119,7 @@ async def probe_capacity(node: RemoteNode, spec: Mapping[str, Any]) -> None:
     await (await node.spawn(_EMPTY_PROGRAM, name="probe", **options)).monitor()
 
 
-async def _values(node: AccountSession, names: Mapping[str, str]) -> dict[str, str]:
+async def _secret_values(node: AccountSession, names: Mapping[str, str]) -> dict[str, str]:
     return {key: await node.secret(name) for key, name in names.items()}
 
 

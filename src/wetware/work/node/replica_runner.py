@@ -37,15 +37,15 @@ from wetware.work.core.replicas import (
     Service,
     Step,
     Version,
-    ended,
     next_step,
+    other_slot,
+    records_after_exit,
     replica_of,
-    twin_of,
 )
 from wetware.work.core.schedule import Bounds
 from wetware.work.core.waiting import RefusedError, StartError, classify
 from wetware.work.node.last_output import last_output
-from wetware.work.node.names import content_of, probe_capacity, resolved
+from wetware.work.node.names import content_of, probe_capacity, resolve_spec
 from wetware.work.node.rollout import KnownService, Rollout
 from wetware.work.node.task_runner import TaskRunner
 
@@ -94,21 +94,21 @@ class CopyRunner(TaskRunner[Copy]):
         super().__init__(worker, MAX_REPLICAS_PER_NODE)
         self._session = session
         self._me = me
-        self._known: defaultdict[str, KnownService] = defaultdict(KnownService)
+        self._services: defaultdict[str, KnownService] = defaultdict(KnownService)
         self._rollouts: dict[str, asyncio.Task[None]] = {}
-        self._complete = False
+        self._synced = False
         self._changed = asyncio.Event()
         self._programs: dict[tuple[str, int], ProgramSource] = {}
 
     # --- changes in the store
     def forget(self) -> None:
         super().forget()
-        self._known.clear()
-        self._complete = False
+        self._services.clear()
+        self._synced = False
 
     def on_synced(self) -> None:
-        self._complete = True
-        self._notify(*self._known)
+        self._synced = True
+        self._notify(*self._services)
 
     def _notify(self, *queues: str) -> None:
         changed, self._changed = self._changed, asyncio.Event()
@@ -117,14 +117,14 @@ class CopyRunner(TaskRunner[Copy]):
             rollout = self._rollouts.get(queue)
             if rollout is not None and rollout.done():
                 del self._rollouts[queue]
-            if self._complete and queue not in self._rollouts and self._known[queue].updating:
+            if self._synced and queue not in self._rollouts and self._services[queue].updating:
                 work = Rollout(self.worker, queue, partial(self._refusal, queue)).run(
                     partial(self._current, queue)
                 )
                 self._rollouts[queue] = asyncio.create_task(work, name=f"update of {queue}")
 
     def _current(self, queue: str) -> tuple[KnownService | None, asyncio.Event]:
-        return self._known[queue] if self._complete else None, self._changed
+        return self._services[queue] if self._synced else None, self._changed
 
     async def stop(self) -> None:
         rollouts, self._rollouts = list(self._rollouts.values()), {}
@@ -132,18 +132,18 @@ class CopyRunner(TaskRunner[Copy]):
             rollout.cancel()
         await asyncio.gather(super().stop(), *rollouts, return_exceptions=True)
 
-    def _unmet(self, version: Version) -> list[str]:
+    def _unmet_conditions(self, version: Version) -> list[str]:
         """Return the conditions of a version that this node does not meet."""
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
 
     async def _refusal(self, queue: str, version: Version) -> str:
         """Return why this node cannot run a version, or "" if the node has all required resources."""
         try:
-            if self._unmet(version):
+            if self._unmet_conditions(version):
                 return f"it needs a node where {' and '.join(version.where)}"
             if refusal := await self._policy_refusal(queue, version):
                 return refusal
-            await resolved(self._session(queue.split("/")[1]), version.spec)
+            await resolve_spec(self._session(queue.split("/")[1]), version.spec)
         except (WetwareError, AttributeError, LookupError, TypeError, ValueError) as error:
             return str(error)
         return ""
@@ -153,7 +153,7 @@ class CopyRunner(TaskRunner[Copy]):
         return "" if admission is None else await admission.refusal(queue.split("/")[1], version.spec)
 
     def on_record(self, place: Place, value: bytes | None, version: int) -> None:
-        known = self._known[place.queue]
+        known = self._services[place.queue]
         if place.kind == SERVICE:
             known.service, known.revision = None if value is None else Service.read(value), version
             for slot in known.copies:
@@ -168,19 +168,19 @@ class CopyRunner(TaskRunner[Copy]):
         else:
             known.versions[place.number] = Version.read(value)
         wanted = None if known.service is None else known.versions.get(known.service.version)
-        fits = wanted is not None and not self._unmet(wanted)
+        fits = wanted is not None and not self._unmet_conditions(wanted)
         self.schedule.use(place.queue, Bounds(spread_delay=SPREAD_DELAY_SECONDS) if fits else None)
         self._notify(place.queue)
 
     def _skip_backoff(self, place: Place) -> None:
         """Restart a failing replica immediately if the service has a new version, which may fix it."""
-        known = self._known[place.queue]
+        known = self._services[place.queue]
         copy, version = known.copies[place.number]
         if known.service is not None and copy.due and copy.version != known.service.version:
             self.schedule.put(place, replace(copy, due=0.0), version)
 
     def on_task(self, place: Place, task: Copy | None, version: int) -> None:
-        copies = self._known[place.queue].copies
+        copies = self._services[place.queue].copies
         if task is None:
             copies.pop(place.number, None)
         else:
@@ -194,7 +194,7 @@ class CopyRunner(TaskRunner[Copy]):
     async def check_task(self, place: Place, task: Copy) -> None:
         # Check before the claim: a failed start would roll an update back although another node may accept
         # it.
-        known = self._known[place.queue]
+        known = self._services[place.queue]
         service = known.service
         if service is None or (wanted := known.versions.get(service.version)) is None:
             return
@@ -204,7 +204,7 @@ class CopyRunner(TaskRunner[Copy]):
 
     def claim(self, place: Place, task: Copy) -> tuple[dict[str, bytes], list[str]]:
         # This node was chosen by the conditions of the service's version, so that is the one to run.
-        service = self._known[place.queue].service
+        service = self._services[place.queue].service
         return super().claim(place, task if service is None else task.of_version(service.version))
 
     def claimed(self, task: Copy) -> Copy:
@@ -220,12 +220,12 @@ class CopyRunner(TaskRunner[Copy]):
         except NodeLostError:  # this node is stopping, and another one takes over the replica
             return
         except WetwareError as error:
-            service = self._known[place.queue].service
+            service = self._services[place.queue].service
             # During an update, any failed start counts: that is what rolls the update back.
             if classify(error) is StartError.INVALID or (service is not None and service.before):
                 await self._end(place, version, str(error), "", 0.0)
             else:
-                self.hold(place, error, partial(self._rehearse, place, task))
+                self.hold(place, error, partial(self._probe_start, place, task))
                 await self._rewrite(place, version, Copy.free)
             return
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
@@ -263,7 +263,7 @@ class CopyRunner(TaskRunner[Copy]):
     ) -> tuple[AccountSession, Version, ProgramSource, dict[str, Any]]:
         """Return the account's session, and the replica's version, program and spawn arguments."""
         node = self._session(place.account)
-        version = self._known[place.queue].versions.get(task.version)
+        version = self._services[place.queue].versions.get(task.version)
         if version is None:
             raise LocalError(f"version {task.version} of the service does not exist")
         key = place.queue, task.version
@@ -272,9 +272,9 @@ class CopyRunner(TaskRunner[Copy]):
             if version.blob:
                 content = await content_of(version.blob, blobs_of(node.session))
             program = self._programs[key] = ProgramSource(content)
-        return node, version, program, await resolved(node, version.spec)
+        return node, version, program, await resolve_spec(node, version.spec)
 
-    async def _rehearse(self, place: Place, task: Copy) -> None:
+    async def _probe_start(self, place: Place, task: Copy) -> None:
         """Check that a deferred replica could start, without running it.
 
         Raises the errors of a real start.
@@ -312,7 +312,7 @@ class CopyRunner(TaskRunner[Copy]):
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
                 return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
-            if self._complete and await self._reconcile(place, run, process, ready):
+            if self._synced and await self._reconcile(place, run, process, ready):
                 return ""
             waiting = asyncio.ensure_future(changed.wait())
             pending = [each for each in (end, ready, cut_off) if not each.done()]
@@ -325,7 +325,7 @@ class CopyRunner(TaskRunner[Copy]):
         self, place: Place, run: int, process: RemoteProcess, ready: asyncio.Future[str]
     ) -> bool:
         """Apply the records to a running replica. Return True if it has to stop on this node."""
-        known = self._known[place.queue]
+        known = self._services[place.queue]
         copy, version = known.copies.get(place.number, (None, 0))
         if copy is None or known.service is None:
             await _drain(process)
@@ -344,7 +344,7 @@ class CopyRunner(TaskRunner[Copy]):
                 await process.kill()  # first: the successor of a singleton must not overlap with it
                 await self._hand_over(place, run, wanted)
                 return True
-            twin = str(place._replace(key=str(twin_of(place.number))))
+            twin = str(place._replace(key=str(other_slot(place.number))))
             expect = {f"{place.queue}{SERVICE}": known.revision, str(place): version, twin: 0}
             await self.worker.write(expect, {twin: Copy(version=wanted).content()})
         if step is Step.SETTLE:
@@ -369,9 +369,11 @@ class CopyRunner(TaskRunner[Copy]):
     async def _settle(self, queue: str) -> None:
         """Record that an update is complete."""
         found = await self.worker.read(f"{queue}{SERVICE}")
-        if found is not None and (service := Service.read(found.value)) == self._known[queue].service:
+        if found is not None and (service := Service.read(found.value)) == self._services[queue].service:
             old = [
-                f"{queue}{VERSION}{each}" for each in self._known[queue].versions if each != service.version
+                f"{queue}{VERSION}{each}"
+                for each in self._services[queue].versions
+                if each != service.version
             ]
             old.append(f"{queue}{PLACEMENT}")
             settled = replace(service, before=0).content()
@@ -398,10 +400,10 @@ class CopyRunner(TaskRunner[Copy]):
             copy, service = Copy.read(found.value), Service.read(of_service.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
-            after, updated = ended(service, copy, why, said, time.time(), lasted)
+            after, updated = records_after_exit(service, copy, why, said, time.time(), lasted)
             expect, put = {found.key: found.version}, {found.key: after.content()}
             if updated != service:
-                if said.strip() and twin_of(place.number) in self._known[place.queue].copies:
+                if said.strip() and other_slot(place.number) in self._services[place.queue].copies:
                     # This record is about to be deleted as surplus, and its output with it.
                     updated = replace(updated, trouble=f"{updated.trouble} ({said.strip().splitlines()[-1]})")
                 expect[at], put[at] = of_service.version, updated.content()

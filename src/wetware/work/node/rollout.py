@@ -24,9 +24,9 @@ from wetware.work.core.replicas import (
     Version,
     is_updating,
     next_to_replace,
+    other_slot,
     rolled_back,
-    surplus,
-    twin_of,
+    surplus_slot,
 )
 
 if TYPE_CHECKING:
@@ -112,8 +112,8 @@ class Rollout:
         assert service is not None
         key = f"{self._queue}{SERVICE}"
         expect = {key: known.revision}
-        if (extra := surplus(service, replicas)) is not None:
-            pair = [slot for slot in (extra, twin_of(extra)) if slot in copies]
+        if (extra := surplus_slot(service, replicas)) is not None:
+            pair = [slot for slot in (extra, other_slot(extra)) if slot in copies]
             expect |= {f"{self._queue}{COPY}{slot}": copies[slot][1] for slot in pair}
             await self._worker.write(expect, {}, [f"{self._queue}{COPY}{extra}"])
             return
@@ -122,7 +122,7 @@ class Rollout:
             return
         slot = next_to_replace(service, replicas)
         if slot is None:
-            slot = await self._without_node(service, replicas)
+            slot = await self._unassigned_slot(service, replicas)
         elif accepted == Placement(service.version, slot) and replicas[slot].ready:
             slot = None
         if slot is None:
@@ -141,7 +141,7 @@ class Rollout:
                 why = f"no node can run it: {refusal}"
                 await self._worker.write(expect, {key: rolled_back(service, why).content()})
 
-    async def _without_node(self, service: Service, replicas: dict[int, Copy]) -> int | None:
+    async def _unassigned_slot(self, service: Service, replicas: dict[int, Copy]) -> int | None:
         """Return the slot of an updated replica that no live node holds."""
         for slot, copy in replicas.items():
             waits = copy.version == service.version and not copy.ready

@@ -100,7 +100,7 @@ class KeptSecrets:
         self._blobs = blobs
         self._ring: KeyRing | None = None
         self._rotated = asyncio.Event()
-        self._delayed: set[str] = set()  # the secrets whose failed rotation was logged
+        self._failed_rotations: set[str] = set()  # the secrets whose failed rotation was logged
 
     def of(self, account: object) -> Secrets_Server:
         """Return the capability for an account's secrets."""
@@ -167,14 +167,14 @@ class KeptSecrets:
 
     async def _encrypt(self, account: str, name: str, content: bytes) -> Envelope:
         """Store a value as a blob under a new key. Return its sealed record."""
-        key, purpose = os.urandom(KEY_BYTES), _purpose(f"{account}/{name}")
+        key, purpose = os.urandom(KEY_BYTES), _encryption_context(f"{account}/{name}")
         encrypted = KeyRing([ClusterKey(key)]).seal(purpose, content, os.urandom(NONCE_BYTES))
         blob = await self._blobs_of(account).put(encrypted, pin=False)
-        return self._sealed(Envelope(str(blob), key), purpose)
+        return self._seal(Envelope(str(blob), key), purpose)
 
     async def _decrypt(self, account: str, name: str, sealed: Envelope) -> bytes:
-        purpose, blobs = _purpose(f"{account}/{name}"), self._blobs_of(account)
-        envelope = self._opened(sealed, purpose)
+        purpose, blobs = _encryption_context(f"{account}/{name}"), self._blobs_of(account)
+        envelope = self._unseal(sealed, purpose)
         await blobs.fetch(envelope.blob)
         return KeyRing([ClusterKey(envelope.key)]).open(purpose, await blobs.read(envelope.blob))
 
@@ -238,19 +238,19 @@ class KeptSecrets:
         records, failure = Store(self._service.own(RECORDS)), None
         async for item in records.items():
             try:
-                await self._encrypt_again(records, item)
+                await self._reencrypt(records, item)
             except (LocalError, SealError) as error:
                 _log.warning("the secret %s cannot be decrypted on this node: %s", item.key, error)
             except WetwareError as error:  # one missing blob must not leave the later secrets on the old key
-                if item.key not in self._delayed:
+                if item.key not in self._failed_rotations:
                     _log.warning("the secret %s still needs the old cluster key: %s", item.key, error)
-                self._delayed.add(item.key)
+                self._failed_rotations.add(item.key)
                 failure = error
         if failure is not None:
             raise failure
-        self._delayed.clear()
+        self._failed_rotations.clear()
 
-    async def _encrypt_again(self, records: Store, item: Item) -> None:
+    async def _reencrypt(self, records: Store, item: Item) -> None:
         old, (account, _, name) = Envelope.read(item.value), item.key.partition("/")
         if self._ring is None or old.sealer == self._ring.keys[0].id:
             return
@@ -262,13 +262,13 @@ class KeptSecrets:
         else:
             self._rotated.set()  # the node that was faster may have used the old key
 
-    def _sealed(self, envelope: Envelope, purpose: str) -> Envelope:
+    def _seal(self, envelope: Envelope, purpose: str) -> Envelope:
         if self._ring is None:
             return envelope
         key = self._ring.seal(purpose, envelope.key, os.urandom(NONCE_BYTES))
         return replace(envelope, key=key, sealer=self._ring.keys[0].id)
 
-    def _opened(self, envelope: Envelope, purpose: str) -> Envelope:
+    def _unseal(self, envelope: Envelope, purpose: str) -> Envelope:
         if not envelope.sealer:
             return envelope
         if self._ring is None:
@@ -276,7 +276,7 @@ class KeptSecrets:
         return Envelope(envelope.blob, self._ring.open(purpose, envelope.key))
 
 
-def _purpose(place: str) -> str:
+def _encryption_context(place: str) -> str:
     """Return the context of a secret's encryption.
 
     A record copied to another account or name fails to decrypt.

@@ -99,11 +99,11 @@ class Worker:
         self.name = name
         self._draining = False
         self._lease: HeldLease | None = None
-        self._notes: dict[str, bytes] = {}
-        self._unwritten: set[str] = set()
-        self._notes_changed = asyncio.Event()
+        self._waiting_records: dict[str, bytes] = {}
+        self._unwritten_keys: set[str] = set()
+        self._waiting_records_changed = asyncio.Event()
         self._held = contextlib.AsyncExitStack()
-        self._leasing = asyncio.Lock()
+        self._lease_lock = asyncio.Lock()
         self._runners = [make(self) for make in kinds]
         self._random = random.Random()  # noqa: S311 - not used for security
 
@@ -141,32 +141,32 @@ class Worker:
         """Store why this node does not start a task or a queue; None deletes the record."""
         key = waiting_key(target, self.name)
         if waiting is None:
-            self._notes.pop(key, None)
+            self._waiting_records.pop(key, None)
         else:
-            self._notes[key] = waiting.content()
-        self._unwritten.add(key)
-        self._notes_changed.set()
+            self._waiting_records[key] = waiting.content()
+        self._unwritten_keys.add(key)
+        self._waiting_records_changed.set()
 
-    async def _write_notes(self) -> None:
+    async def _write_waiting_records(self) -> None:
         """Store the records passed to `note` under this node's lease, so that they expire with the node."""
-        self._unwritten = set(self._notes)
+        self._unwritten_keys = set(self._waiting_records)
         while True:
-            self._notes_changed.clear()
-            while self._unwritten:
-                key = self._unwritten.pop()
+            self._waiting_records_changed.clear()
+            while self._unwritten_keys:
+                key = self._unwritten_keys.pop()
                 try:
-                    if key in self._notes:
+                    if key in self._waiting_records:
                         await self._take_lease()
-                    if key in self._notes:
-                        await self._store.put(key, self._notes[key], lease=self._lease)
+                    if key in self._waiting_records:
+                        await self._store.put(key, self._waiting_records[key], lease=self._lease)
                     else:
                         await self._store.delete(key)
                 except (BrokenError, ClosedError):
-                    self._unwritten.add(key)
+                    self._unwritten_keys.add(key)
                     await asyncio.sleep(RETRY_DELAY_SECONDS)
                 except WetwareError as error:  # the store is full; the log has the reason
                     _log.debug("cannot store why work waits: %s", error)
-            await self._notes_changed.wait()
+            await self._waiting_records_changed.wait()
 
     async def _follow_and_work(self) -> None:
         """Work until the lease is lost."""
@@ -174,8 +174,8 @@ class Worker:
         try:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._follow())
-                tasks.create_task(self._keep_contact())
-                tasks.create_task(self._write_notes())
+                tasks.create_task(self._monitor_lease())
+                tasks.create_task(self._write_waiting_records())
                 for runner in self._runners:
                     tasks.create_task(self._work(runner))
         except BaseExceptionGroup as group:
@@ -184,13 +184,13 @@ class Worker:
             await asyncio.gather(*(runner.stop() for runner in self._runners))
 
     async def _take_lease(self) -> None:
-        async with self._leasing:  # all kinds of tasks share one lease
+        async with self._lease_lock:  # all kinds of tasks share one lease
             if not self.mine:
                 lease = await self._held.enter_async_context(self._store.lease(LEASE_SECONDS))
                 await self._store.put(f"{HOLDERS}{lease.number}", self.name, lease=lease)
                 self.mine, self._lease = lease.number, lease
 
-    async def _keep_contact(self) -> None:
+    async def _monitor_lease(self) -> None:
         """Check periodically that this node still has its lease, and maintain `cut_off`."""
         loop = asyncio.get_running_loop()
         reached = loop.time()
@@ -231,14 +231,14 @@ class Worker:
                         # the queue's limit. The watch delivers it later, after the tasks that were claimed
                         # with it.
                         if item.version <= since or not item.key.endswith(f"/{TURN}"):
-                            self._take(item.key, item.value, item.version, item.created)
+                            self._dispatch_change(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
                     runner.on_synced()
                 self._wake()
                 async for key, value, version in self._store.watch(since=since):
                     if value is None and key == f"{HOLDERS}{self.mine}":
                         raise _LeaseLostError("this node's lease has expired")
-                    self._take(key, value, version)
+                    self._dispatch_change(key, value, version)
             except (BrokenError, ClosedError, CompactedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
@@ -246,7 +246,7 @@ class Worker:
         for runner in self._runners:
             runner.wakeup.set()
 
-    def _take(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
+    def _dispatch_change(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
         if key.startswith(HOLDERS):
             number = int(key.removeprefix(HOLDERS))
             for runner in self._runners:
