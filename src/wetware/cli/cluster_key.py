@@ -229,7 +229,7 @@ def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bo
     if needing:
         raise CommandError(
             f"the old key is still needed by {counted(needing, 'secret', 'secrets')}",
-            hint="nodes re-encrypt secrets within seconds of `rotate --use`; otherwise see their logs. --force "
+            hint="nodes re-encrypt secrets within seconds of `rotate --use`; if not, see their logs. --force "
             "drops the key anyway, which makes those secrets unreadable",
         )
     return True

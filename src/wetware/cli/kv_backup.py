@@ -88,7 +88,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
     to_stdout = str(file) == "-"
     if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON)):
         raise click.UsageError(
-            "cannot write the backup to a terminal or with --json: redirect stdout to a file or a pipe, and omit --json"
+            "cannot write the backup to stdout: redirect stdout to a file or a pipe, and omit --json"
         )
 
     async def run() -> Summary:

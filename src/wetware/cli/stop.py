@@ -115,7 +115,7 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
             row = find_node(name, _list_cluster_nodes(ns) or rows, min_prefix=_MIN_PREFIX_LENGTH)
         if row.peer not in here:
             raise CommandError(
-                f"{name} runs on another machine, {row.host}, or for another user",
+                f"cannot stop {name}: it runs on another machine ({row.host}) or as another user",
                 exit_code=ExitCode.USAGE,
                 hint=f"on that machine, run: ww stop {row.tail[:6]}",
             )

@@ -217,7 +217,7 @@ class Operations:
             if own.engine is None or own.engine.keyspace.revision < revision:
                 return "this node's replica of the store has not caught up"
             if not await self._store.blobs.caught_up():
-                return "this node is fetching the blobs that the store names"
+                return "this node is fetching the blobs that the store references"
         else:
             copies = self._neighbours.copies()
             voters = [row["member"] for row in rows if row["role"] in ("leader", "voter")]

@@ -126,7 +126,7 @@ class _Download:
         if missing and not allow_missing:
             cid, cause = next(iter(missing.items()))
             raise RemoteError(
-                f"cannot read {len(missing)} of the blobs that the store references, such as {cid} ({cause}): "
+                f"cannot read {len(missing)} of the referenced blobs, such as {cid} ({cause}): "
                 "start the nodes that have them, or use --allow-missing-blobs"
             )
         summary = Summary(taken.revision, keys, blobs, sorted(missing), time)

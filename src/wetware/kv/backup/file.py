@@ -170,6 +170,6 @@ class BackupReader:
         pieces = list(manifest.run(first, count)) if 0 < count <= manifest.count - first else []
         keys = [manifest.key(piece.entry) for piece in pieces]
         if not pieces or sum(each.size for each in pieces) > AT_ONCE or {*keys} - self._contents.keys():
-            raise LocalError(f"cannot read {count} pieces from piece {first} of the blob {cid}")
+            raise LocalError(f"cannot read {count} chunks at index {first} of the blob {cid}")
         parts = zip(keys, pieces, strict=True)
         return b"".join(self.read(self._contents[key] + piece.offset, piece.size) for key, piece in parts)

@@ -178,7 +178,7 @@ class _SnapshotServer(Snapshot_Server):
 
     async def blobs(self, *, start: int, context: Any) -> Any:
         if self._cids is None:
-            raise LocalError("read all items of the snapshot before its blobs")
+            raise LocalError("the snapshot's blobs are not known yet: read all its items first")
         return {"cids": self._cids[start : start + PAGE]}
 
     async def source(self, *, cid: Any, context: Any) -> Any:

@@ -55,7 +55,7 @@ class EmbeddedRestore:
             self._size += key_size(item.key) + len(item.value)
         if self._size > keyspace.MAX_STORE_BYTES:
             raise LimitError(
-                f"the backup exceeds the embedded store's limit of {keyspace.MAX_STORE_BYTES} bytes: use etcd",
+                f"the backup exceeds the store's limit of {keyspace.MAX_STORE_BYTES} bytes: use etcd",
                 limit="store",
                 used=self._size,
                 allowed=keyspace.MAX_STORE_BYTES,

@@ -259,9 +259,7 @@ class Turn:
                         return
                 elif report.until == math.inf and not report.asks:
                     await self.end(
-                        Trapped(
-                            f"deadlock: the function has no timer and expects no answer: {', '.join(report.lines)}"
-                        )
+                        Trapped(f"deadlock: it has no timer and expects no answer: {', '.join(report.lines)}")
                     )
                     return
                 elif await self._suspend(python, report):

@@ -248,7 +248,7 @@ class JobRunner(TaskRunner[Job]):
         runs = await self._stored_runs(choice.place, task)
         reason: ExitReason = NodeLost(last_node(runs) or f"that held lease {choice.holder}")
         if not choice.holder:
-            reason = Trapped(f"max_attempts was lowered, and the job has had {task.begun} attempts")
+            reason = Trapped(f"max_attempts was lowered, and the job has used {task.begun} attempts")
         await self._fail(choice.place, choice.version, task, runs, reason, free=choice.holder)
 
     async def _fail(
