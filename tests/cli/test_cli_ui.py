@@ -119,6 +119,18 @@ async def test_work_summary_counts_functions(page, client):
     assert [row["state"] for row in (await ask(page, "/work"))[1]["work"]] == ["1 failed"]
 
 
+@pytest.mark.parametrize(("text", "value"), [('{"total": 12}', {"total": 12}), ("paid", "paid")])
+async def test_function_shows_its_warnings_and_its_expect_is_answered(page, client, text, value):
+    work, asks = (await client.reached()).work, {"1": ["", "the invoice", 1.0]}
+    await work.put("functions/function/f", Function(due=math.inf, asks=asks, warnings=["typo"]).content())
+    view, revision = (await ask(page, "/detail?kind=function&name=f"))[1], await work.revision()
+    assert view["warnings"] == ["typo"]
+    fields = {"kind": "function", "name": "f", "address": view["waits"][0]["address"], "text": text}
+    assert await post(page, what="answer function", **fields) == (200, {})
+    (written, *_), _ = await work.changes("functions/answer/", revision)
+    assert plain_data.decode(written.value) == value
+
+
 async def test_operator_cancels_retries_and_removes_a_job_of_another_account(page, node):
     jobs = await node.jobs("letters")
     await jobs.add({"a/b?": {"to": "ada"}})
@@ -274,4 +286,8 @@ async def test_browser_shows_arguments_as_text_and_kills_after_confirmation(page
         assert await browser.run("document.activeElement.textContent") == "Go back"
         await browser.run("document.getElementById('ask-yes').click()")
         await browser.shows("No process is running")
+        await browser.run("window.fetch = () => new Promise(() => {})")  # as if the cluster were lost
+        await browser.shows("The cluster is not responding", "The data below is from")
+        await browser.run("location.hash = '/store'")
+        await browser.shows("Loading")
     assert str(await process.monitor()) == "killed"

@@ -1,5 +1,6 @@
 """The checks of `ww doctor` on a cluster, and the messages about nodes that are too old."""
 
+import contextlib
 import time
 from types import SimpleNamespace
 
@@ -8,12 +9,14 @@ from tenant_cluster import tenant_cluster
 
 from wetware import RemoteNode
 from wetware.capnp.wire.framing import frame
-from wetware.cli.cluster_checks import CLUSTER_CHECKS
+from wetware.cli.cluster_checks import CLUSTER_CHECKS, Survey
 from wetware.cli.fleet import Fleet
 from wetware.cli.health import ClusterHealth
+from wetware.cli.kv_members import Status
 from wetware.cli.ls import Nodes
 from wetware.cli.nodes import NodeRow
 from wetware.errors import LocalError
+from wetware.kv.metrics import store_metrics
 from wetware.schema.core_capnp import Session
 
 
@@ -55,6 +58,64 @@ async def test_node_that_is_missing_from_the_policy_is_reported_with_its_full_id
         await health.refresh()
         state, found, _ = await CLUSTER_CHECKS["store"](health)
     assert (state, f'[accounts."{missing}"]' in found) == ("wrong", True)
+
+
+@pytest.mark.parametrize("ns", ["staging", "ww", "typo"])
+def test_only_the_selected_namespace_is_checked(ns, monkeypatch):
+    async def check(_survey, ns):
+        return {"work": ("wrong", ns, "")}
+
+    running = SimpleNamespace(entries=lambda: [SimpleNamespace(ns="ww"), SimpleNamespace(ns="staging")])
+    monkeypatch.setattr("wetware.cluster.net.runtime_directory.RuntimeDirectory", lambda: running)
+    monkeypatch.setattr(Survey, "_check", check)
+    absent = "missing", "no node of the namespace 'typo' runs here", "use --ns staging or --ns ww"
+    assert Survey({"ns": ns}).outcomes["work"] == (absent if ns == "typo" else ("wrong", ns, ""))
+
+
+async def test_checks_without_a_grant_are_missing_and_name_the_grant(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, ada='grant = ["questions"]') as cluster:
+        client = (await cluster.login("ada")).client
+        monkeypatch.setattr("wetware.cli.joining.connected", lambda **_: contextlib.nullcontext(client))
+        outcomes = await Survey({"peers": ("node",), "timeout": 60.0})._check("ww")
+    assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 4
+    assert "'view'" in outcomes["node versions"][1]
+
+
+async def test_cause_of_a_leaderless_store_comes_first_and_an_outage_is_one_problem(health):
+    peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
+    voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
+    found = health.store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))
+    assert [each["detail"] for each in found] == [f"{health.name(peer)}: disk full", leaderless]
+    (outage,) = health.store_problems(Status("s", [voter, voter | {"reachable": False}], [leaderless]))
+    assert (outage["title"].endswith("lost its quorum"), leaderless in outage["detail"]) == (True, True)
+
+
+async def test_overview_names_the_members_that_have_left(health, monkeypatch):
+    async def store():
+        return Status("s", [{"peer": "", "member": "2a", "role": "voter", "reachable": False}], [])
+
+    assert (await health.overview())["lost"] == []
+    monkeypatch.setattr(health, "store", store)
+    assert (await health.overview())["lost"] == ["2a"]
+
+
+async def test_failed_replica_has_no_quorum_and_no_advice_to_recover(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, ada='grant = "all"') as cluster:
+        await cluster.nodes[0].store.put("key", "value")
+        store = cluster.nodes[0].features.kv.store
+        operations = store.service.operations
+        row, raft = await operations._query(str(cluster.node_keys[0].peer))
+        fields = {name: getattr(raft, name) for name in ("id", "term", "committed", "applied")}
+
+        async def query(_peer):
+            return dict(row), SimpleNamespace(**fields, leader=0, voters=[raft.id], learners=[])
+
+        with monkeypatch.context() as patch:
+            patch.setattr(operations, "_query", query)
+            patch.setattr(type(store.own), "failure", "disk full")
+            metrics = {each.name: each.value for each in store_metrics(store, [])}
+            (found,) = (await operations.status())["problems"]
+    assert ("no leader" in found, "recover" in found, metrics["store_has_quorum"]) == (True, False, False)
 
 
 async def test_node_without_a_version_is_shown_as_older(health):

@@ -45,7 +45,7 @@ class Chart:
     def _repr_html_(self):
         return "<b style='color: green'>sales</b><script>parent.document.title = 'harmed'</script>"
 open("chart.svg", "w").write('<svg xmlns="http://www.w3.org/2000/svg"><circle cx="40" cy="40" r="30"/></svg>')
-print("<img src=x>")
+print("<img \\x1b[31msrc\\x1b[0m=x>")
 Chart()
 """
 
@@ -179,7 +179,7 @@ async def walk_through_the_other_views(page):
         (["Services"], ["0 of 1 ready"]),
         (["Schedules"], ["Next run", "0 3 * * *"]),
         (["nightly"], ["No run is stored"]),
-        (["Nodes"], ["Metadata", "boris", wetware.__version__]),
+        (["Nodes"], ["Metadata", "boris", "chen", "unreachable", wetware.__version__]),
         (["anna"], ["Peer id"]),
         (["Processes"], ["on 2 nodes"]),
         (["Blobs"], ["CID", "prices.csv"]),
@@ -205,7 +205,7 @@ async def walk_through_the_other_views(page):
         "document.querySelector('input').value = 'no receipt'; dispatchEvent(new Event('refresh'))"
     )
     await page.click("button", "No")
-    await page.shows("refused: no receipt", cap=120)
+    await page.shows("refused: no receipt", "Attempts", cap=120)
     await page.click("nav a", "Overview")
     await page.click("[data-kind=failed_jobs]")
     await page.click("button", "Retry")

@@ -132,6 +132,16 @@ def test_replica_on_a_lost_node_is_not_ready(records):
     assert "gpu=yes" in records.problems()["unavailable"].detail
 
 
+def test_approval_for_an_unknown_account_shows_the_warning_of_the_node(records):
+    asks = {"1": ["adda", "Refund?", NOW], "2": ["bob", "Colour?", NOW]}
+    warning = "node anna knows no account 'adda' that may answer this function"
+    records.put("functions/function/f", Function(turn=1, due=math.inf, asks=asks, warnings=[warning]))
+    assert [(each.title, each.detail) for each in find_problems(records.index, "ada", NOW)] == [
+        ("1 approval request for adda, who is unknown or may not answer", warning),
+        ("1 approval request for bob", "Colour?"),
+    ]
+
+
 def test_approval_is_open_until_it_has_an_answer(records):
     asks = {"1": ["bob", "Refund?", NOW - 90], "2": ["", "a webhook", NOW - 500]}
     records.put("functions/function/f", Function(turn=1, due=math.inf, asks=asks, lines=["line 3"]))

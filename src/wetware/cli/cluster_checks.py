@@ -7,7 +7,7 @@ from collections import defaultdict
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.errors import WetwareError
+from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -21,7 +21,6 @@ MAX_CLOCK_SKEW_SECONDS: Final = 2.0
 TIMEOUT_SECONDS: Final = 15.0
 _STUCK: Final = ("crash_loop", "unavailable", "blocked", "overdue_schedule")
 """The kinds of problems that fail the check. A healthy cluster also has failed jobs and open approvals."""
-_SEVERITY: Final = ("ok", "missing", "wrong")
 
 
 async def _store(health: ClusterHealth) -> Outcome:
@@ -31,7 +30,13 @@ async def _store(health: ClusterHealth) -> Outcome:
     return "ok", "no problems", ""
 
 
+def _require_view(health: ClusterHealth) -> None:
+    if not health.fleet.client.session.view:
+        raise LocalError("this account needs the grant 'view' to list the nodes")
+
+
 async def _clocks(health: ClusterHealth) -> Outcome:
+    _require_view(health)
     # Clients compute due times too, so this machine's clock is compared as well.
     offsets = {health.name(peer): bounds for peer, bounds in (await health.clock_offsets()).items()}
     unchecked = len(health.fleet.rows) - len(offsets)
@@ -50,6 +55,7 @@ async def _clocks(health: ClusterHealth) -> Outcome:
 
 
 async def _versions(health: ClusterHealth) -> Outcome:
+    _require_view(health)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
         nodes[row.version or "an older version"].append(health.name(row.peer))
@@ -60,14 +66,15 @@ async def _versions(health: ClusterHealth) -> Outcome:
 
 
 async def _work(health: ClusterHealth) -> Outcome:
-    problems = (await health.work())["rows"]
-    if stuck := [f"{each['title']} ({each['detail']})" for each in problems if each["kind"] in _STUCK]:
-        return "wrong", "; ".join(stuck), "ww ui"
-    return (
-        "ok",
-        "; ".join(["nothing is stuck", *(each["title"] for each in problems)]),
-        "ww ui" * bool(problems),
-    )
+    stuck, others = [], []
+    for each in (await health.work())["rows"]:
+        title = f"{each['title']}, account {each['owner']}" if each["owner"] else each["title"]
+        if each["kind"] in _STUCK:
+            stuck.append(f"{title} ({each['detail']})")
+        else:
+            others.append(title)
+    found = "; ".join([*(stuck or ["nothing is stuck"]), *others])
+    return "wrong" if stuck else "ok", found, "ww ui" if stuck or others else ""
 
 
 CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
@@ -82,7 +89,7 @@ class Survey:
     """Runs all `CLUSTER_CHECKS` over one connection, when the first outcome is needed.
 
     Args:
-        options: the options of `client_options`. Without peers, this user's local nodes are checked.
+        options: the options of `client_options`. Without peers, the namespace's local nodes are checked.
     """
 
     def __init__(self, options: Mapping[str, Any] | None = None) -> None:
@@ -90,29 +97,30 @@ class Survey:
 
     @cached_property
     def outcomes(self) -> dict[str, Outcome]:
-        """The outcome of each check. With nodes in several namespaces, it is the worst one."""
+        """The outcome of each check."""
         from wetware.cluster.environment import usual_namespace
         from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
-        if self._options["peers"]:
-            namespaces = [self._options.get("ns") or usual_namespace()]
-        else:
-            namespaces = sorted({entry.ns for entry in RuntimeDirectory().entries()})
-        found = [asyncio.run(self._check(ns)) for ns in namespaces]
-        nothing: Outcome = "ok", "no node runs here", ""
-        return {
-            name: max((each[name] for each in found), key=lambda it: _SEVERITY.index(it[0]), default=nothing)
-            for name in CLUSTER_CHECKS
-        }
+        ns = self._options.get("ns") or usual_namespace()
+        if not self._options["peers"]:
+            running = sorted({entry.ns for entry in RuntimeDirectory().entries()})
+            if ns not in running:
+                todo = f"use --ns {' or --ns '.join(running)}" if running else ""
+                absent: Outcome = "missing", f"no node of the namespace {ns!r} runs here", todo
+                return dict.fromkeys(CLUSTER_CHECKS, absent)
+        return asyncio.run(self._check(ns))
 
     async def _check(self, ns: str) -> dict[str, Outcome]:
-        from wetware.cli.fleet import fleet
+        from wetware.cli.fleet import Fleet
         from wetware.cli.health import ClusterHealth
+        from wetware.cli.joining import connected
 
         outcomes: dict[str, Outcome] = {}
         try:
-            async with fleet(**{**self._options, "ns": ns}) as cluster:
-                health = ClusterHealth(cluster)
+            async with connected(**{**self._options, "ns": ns}, reconnect=True) as client:
+                health = ClusterHealth(Fleet(client, [], self._options["timeout"]))
+                if client.session.view:  # the store and the work can be checked without it
+                    await health.refresh()
                 for name, check in CLUSTER_CHECKS.items():
                     try:
                         outcomes[name] = await check(health)

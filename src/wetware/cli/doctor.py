@@ -52,9 +52,9 @@ class Health:
 def doctor(**options: Any) -> Health:
     """Check that this machine can run nodes and programs, and check its cluster's store, clocks and work.
 
-    By default, the cluster of your local nodes is checked; --peer selects another one. A finding is "wrong"
-    if it stops nodes, programs or work, or puts a key at risk; the exit code is then 1. A "missing" finding
-    concerns an optional feature.
+    By default, the cluster of your local nodes in --ns is checked; --peer selects another one. A finding is
+    "wrong" if it stops nodes, programs or work, or puts a key at risk; the exit code is then 1. A "missing"
+    finding is optional, or could not be checked.
     """
     from wetware.cli.checks import CHECKS, examine
     from wetware.cli.cluster_checks import Survey

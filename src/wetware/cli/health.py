@@ -29,6 +29,7 @@ __all__ = ["ClusterHealth", "problem"]
 T = TypeVar("T")
 
 MAX_REMEMBERED_NAMES: Final = 10_000
+_NO_LEADER: Final = "the store has no leader"
 # A quoted peer id is text to paste into a policy, and must not be replaced with a name.
 _PEER_ID: Final = re.compile(rf'(?<!"){COMMON}\w{{44}}')
 
@@ -61,7 +62,7 @@ class ClusterHealth:
     # --- names
     async def refresh(self) -> None:
         """Update the list of nodes."""
-        await self.fleet.look_again()
+        await self._within_timeout(self.fleet.look_again())
         self._learn_names()
 
     def _learn_names(self) -> None:
@@ -101,9 +102,12 @@ class ClusterHealth:
                     f"node {self.name(node.peer)} is too old to report this: upgrade it"
                 ) from None
 
+        return await self._within_timeout(client.repeat(attempt))
+
+    async def _within_timeout(self, call: Awaitable[T]) -> T:
         try:
             async with asyncio.timeout(self.fleet.timeout):
-                return await client.repeat(attempt)
+                return await call
         except TimeoutError:
             raise BrokenError(f"the cluster did not respond within {self.fleet.timeout:g} s") from None
 
@@ -134,10 +138,15 @@ class ClusterHealth:
         return status
 
     def store_problems(self, status: Status) -> list[dict[str, Any]]:
-        """Return the problems in a status of the key-value store."""
-        title = "The key-value store needs attention"
-        # Peer ids are not replaced here, because remedies contain policy entries to copy.
-        found = [problem("store", title, text, "store") for text in status.problems]
+        """Return the problems in a status of the key-value store, causes before their consequences."""
+        found = []
+        leaderless = [text for text in status.problems if text.startswith(_NO_LEADER)]
+        for text in status.problems:
+            if text not in leaderless:
+                # Only the node that reports is named, because remedies contain peer ids to copy.
+                node, colon, rest = text.partition(": ")
+                detail = f"{self.name(node)}{colon}{rest}" if _PEER_ID.fullmatch(node) else text
+                found.append(problem("store", "The key-value store needs attention", detail, "store"))
         voters = [row for row in status.nodes if row["role"] in ("leader", "voter")]
         lost = [self.name(row["peer"]) or row["member"] for row in voters if not row["reachable"]]
         if lost:
@@ -145,7 +154,11 @@ class ClusterHealth:
             title = f"The key-value store has lost {'a voter' if reachable >= quorum else 'its quorum'}"
             detail = "; ".join(f"voter {name} is unreachable" for name in lost)
             detail += f" ({reachable} of {len(voters)} reachable, {quorum} needed)"
-            found.insert(0, problem("store", title, detail, "store"))
+            found.insert(0, problem("store", title, "; ".join([detail, *leaderless]), "store"))
+        else:
+            found += [
+                problem("store", "The key-value store has no leader", text, "store") for text in leaderless
+            ]
         return found
 
     # --- clocks
@@ -166,10 +179,15 @@ class ClusterHealth:
     async def overview(self) -> dict[str, Any]:
         """Return the problems of the store and of work. A part that cannot be read is itself a problem."""
         problems: list[dict[str, Any]] = []
+        lost: list[str] = []
         await self.refresh()
         granted = {extra.name for extra in self.fleet.client.session.extra}
         try:
-            problems += self.store_problems(await self.store())
+            status = await self.store()
+            problems += self.store_problems(status)
+            listed = {row.peer for row in self.fleet.rows}
+            gone = [row for row in status.nodes if row["member"] and row["peer"] not in listed]
+            lost = [self.name(row["peer"]) or row["member"] for row in gone]
         except BrokenError as error:
             problems.append(problem("store", "The key-value store cannot be checked", str(error), "store"))
         except WetwareError:
@@ -184,4 +202,5 @@ class ClusterHealth:
             "counts": {**Counter(each["kind"] for each in problems), **work["counts"]},
             "totals": work["totals"],
             "nodes": len(self.fleet.rows),
+            "lost": lost,
         }

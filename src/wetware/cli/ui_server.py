@@ -119,7 +119,8 @@ class Page:
         """Return the response to a request."""
         try:
             if request.headers.get("host") not in self._hosts:
-                raise _HttpError(HTTPStatus.MISDIRECTED_REQUEST, "unexpected Host header")
+                hint = "use the address that `ww ui` printed; a tunnel needs the same port at both ends"
+                raise _HttpError(HTTPStatus.MISDIRECTED_REQUEST, f"unexpected Host header: {hint}")
             if request.method == "GET" and request.path in self._files:
                 return self._files[request.path]
             if (request.method, request.path) == ("GET", "/content"):
@@ -244,6 +245,8 @@ class Page:
         self._require_full_access()
         if self._programs is not None and what == "take back":
             return self._programs.revoke(str(fields["leash"]))
+        if what == "answer function":
+            return self._views.work.answer(Subject.parse(fields), str(fields["address"]), str(fields["text"]))
         if what in WORK_ACTIONS:
             return self._views.work.act(what, Subject.parse(fields))
         if what in PROCESS_ACTIONS:

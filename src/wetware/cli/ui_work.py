@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import json
 import pprint
 from collections import Counter
 from dataclasses import asdict
@@ -13,6 +14,7 @@ from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.process.reasons import Killed
 from wetware.services.blobs.client import Blobs
+from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import ClientAccess
 from wetware.work.core.functions import (
     ANSWER,
@@ -31,7 +33,7 @@ from wetware.work.jobs import Jobs
 from wetware.work.services import Service
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable, Iterable, Mapping
 
     from wetware.cli.health import ClusterHealth
     from wetware.kv.core.transaction import Item
@@ -39,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.work.access import Access
     from wetware.work.core.timetable import Times
     from wetware.work.core.waiting import Waiting
+    from wetware.work.job_types import Attempt
     from wetware.work.jobs import JobResult
 
 __all__ = ["WORK_ACTIONS", "NotFoundError", "Subject", "WorkViews"]
@@ -150,6 +153,18 @@ class WorkViews:
     def _reason(self, waiting: Waiting) -> dict[str, Any]:
         return {"text": self._health.with_names(str(waiting)), "since": _time(waiting.since)}
 
+    def _attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, Any]]:
+        return [
+            {
+                "number": attempt.number,
+                "node": self._health.name(str(attempt.node)),
+                "started": _time(attempt.started),
+                "ended": _time(attempt.ended),
+                "error": self._health.with_names(str(attempt.error)),
+            }
+            for attempt in attempts
+        ]
+
     # --- results
     async def _result(self, subject: Subject) -> JobResult | None:
         record = await self._record(subject, ENDED if subject.kind == "function" else DONE)
@@ -212,16 +227,7 @@ class WorkViews:
         view: dict[str, Any] = {
             "state": state.state,
             "reasons": [self._reason(each) for each in state.waiting],
-            "attempts": [
-                {
-                    "number": attempt.number,
-                    "node": self._health.name(str(attempt.node)),
-                    "started": _time(attempt.started),
-                    "ended": _time(attempt.ended),
-                    "error": self._health.with_names(str(attempt.error)),
-                }
-                for attempt in state.attempts
-            ],
+            "attempts": self._attempts(state.attempts),
         }
         if (result := await self._result(subject)) is not None:
             return view | self._describe_result(subject, result) | {"item": _format(result.item)}
@@ -239,7 +245,7 @@ class WorkViews:
         if record is None:
             if (result := await self._result(subject)) is None:
                 raise NotFoundError(f"there is no function {subject.name!r}")
-            return self._describe_result(subject, result)
+            return self._describe_result(subject, result) | {"attempts": self._attempts(result.attempts)}
         function, access = Function.read(record.value), self._access(subject)
         stored = await self._record(subject, GIVEN)
         given = Given() if stored is None else Given.read(stored.value)
@@ -257,6 +263,7 @@ class WorkViews:
             "due": _time(function.due),
             "lines": [str(line) for line in function.lines],
             "stays": [str(each) for each in function.stays],
+            "warnings": [self._health.with_names(str(each)) for each in function.warnings],
             "waits": [
                 {"key": w.id, "to": w.to, "what": w.what, "since": _time(w.since), "address": w.address}
                 for w in waits_in(place, function)
@@ -318,6 +325,14 @@ class WorkViews:
         return {"work": rows}
 
     # --- actions
+    async def answer(self, subject: Subject, address: str, text: str) -> None:
+        """Answer a function's `expect` as `ww function answer` does: with JSON, or else with the text."""
+        try:
+            value = json.loads(text)
+        except (ValueError, RecursionError):
+            value = text
+        await Functions(self._access(subject)).answer(address, value)
+
     async def act(self, action: str, subject: Subject) -> None:
         """Apply one of `WORK_ACTIONS`. Raises `LocalError` if it does not apply to the subject's state."""
         queue, name, changed = self._queue(subject), subject.name, 1
@@ -352,6 +367,8 @@ def _time(seconds: object) -> float:
 
 def _format(value: object) -> str:
     """Format plain data as Python would, up to `MAX_VALUE_LENGTH` characters."""
+    if isinstance(value, BlobCid):
+        return f"blob {value}"
     try:
         text = value if isinstance(value, str) and value else repr(value)
         if len(text) <= MAX_VALUE_LENGTH:

@@ -35,11 +35,12 @@ def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric
     status, keyspace = engine.node.status(), engine.keyspace
     live = {replica.member for record in members if (replica := Copy.of(record.beat.meta)) is not None}
     reachable = len({*live, status.id}.intersection(status.voters))
+    working = reachable - bool(store.own.failure and status.id in status.voters)
     return [
         *metrics,
         Metric("store_has_leader", "1 if the replica knows a leader.", engine.is_led),
         Metric("store_is_leader", "1 if the replica is the leader.", status.leader == status.id),
-        Metric("store_has_quorum", "1 if most voters are reachable.", reachable > len(status.voters) // 2),
+        Metric("store_has_quorum", "1 if most voters are available.", working > len(status.voters) // 2),
         Metric("store_voters", "Voters in the Raft group.", len(status.voters)),
         Metric("store_voters_reachable", "Voters that this node sees, including itself.", reachable),
         Metric("store_term", "The Raft term, which each election increases.", status.term),

@@ -92,7 +92,10 @@ class Operations:
         if best.leader == best.id:
             roles[best.id] = "leader"
         elif not problems:
-            problems.append("the store has no leader: start its unreachable voters, or run `ww kv recover`")
+            advice = ": start its unreachable voters, or run `ww kv recover`"
+            if {row.get("member") for row in rows}.issuperset(best.voters):  # a recovery would not help
+                advice = ", although all voters are reachable: see their warnings, or wait for the election"
+            problems.append(f"the store has no leader{advice}")
         for row, raft in answers:
             row["role"] = roles.pop(row.get("member", 0), "spare")
             row["lag"] = (

@@ -421,7 +421,7 @@ class StoreHandle(Store_Server):
     def _operations(self, *, write: bool) -> Operations:
         self._engine([""], write=write)
         if self._prefix:
-            raise RemoteError("cannot see or change the store's members through a handle with a key prefix")
+            raise RemoteError("access to the store's members needs the whole store, as with the grant 'all'")
         if self._service.operations is None:
             raise LocalError("the store has no members: this node is not in a cluster")
         return self._service.operations

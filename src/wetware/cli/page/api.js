@@ -49,8 +49,13 @@ export function showBanner(id, text, isError = true) {
   $(id).classList.toggle("error", isError);
 }
 
+const pending = new Set(); // the actions that have no response yet, so that another click does not repeat them
+
 /** Run an action, report its outcome, and refresh. With `next`, go to that address on success. */
 export async function act(fields, success, next) {
+  const key = JSON.stringify(fields);
+  if (pending.has(key)) return;
+  pending.add(key);
   try {
     await request("/act", fields);
     if (next) history.pushState(null, "", next);
@@ -58,6 +63,7 @@ export async function act(fields, success, next) {
   } catch (error) {
     showBanner("notice", error.message);
   }
+  pending.delete(key);
   dispatchEvent(new Event("refresh"));
 }
 

@@ -46,14 +46,15 @@ export async function process({ path: [, key] }) {
   ];
 }
 
-export async function nodes(route) {
+export async function nodes(route, { lost = [] }) {
   const state = await request("/state");
-  return [heading([], "Nodes"), paged(route, state.nodes, (rows) => table(rows, (row) => row.key, {
-    Node: (row) => link(row.name, ["node", row.peer]),
+  const gone = lost.map((name) => ({ key: `lost ${name}`, name, meta: [], store: true, why: "unreachable", gone: true }));
+  return [heading([], "Nodes"), paged(route, [...gone, ...state.nodes], (rows) => table(rows, (row) => row.key, {
+    Node: (row) => (row.gone ? row.name : link(row.name, ["node", row.peer])),
     Host: (row) => row.host,
-    Version: (row) => row.version || "older",
+    Version: (row) => !row.gone && (row.version || "older"),
     Metadata: (row) => row.meta.join(" "),
-    "#Processes": (row) => (row.why ? badge("unreachable", "no response") : number(row.processes)),
+    "#Processes": (row) => (row.why ? badge("unreachable") : number(row.processes)),
     "#CPU": (row) => !row.why && percent(row.share),
     Store: (row) => storeRole(row) && link(storeRole(row), ["store"]),
   }))];

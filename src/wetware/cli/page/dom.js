@@ -1,6 +1,7 @@
 // Builds and updates the DOM. Strings only ever become text nodes or attribute values, never markup.
 
 const HANDLERS = ["onclick", "onsubmit"];
+const TERMINAL_STYLES = /\x1b\[[\d;:]*[mK]/g; // colours in the output of programs
 
 /** Create an element. `tag` may have classes, as in "td.number". Empty children (null, false, "") are skipped. */
 export function h(tag, attributes, ...children) {
@@ -11,7 +12,8 @@ export function h(tag, attributes, ...children) {
     if (HANDLERS.includes(key)) element[key] = value;
     else if (value !== false && value != null) element.setAttribute(key, value === true ? "" : value);
   }
-  element.append(...children.flat(Infinity).filter((child) => child !== false && child != null && child !== ""));
+  const content = children.flat(Infinity).filter((child) => child !== false && child != null && child !== "");
+  element.append(...content.map((child) => (name === "pre" && typeof child === "string" ? child.replace(TERMINAL_STYLES, "") : child)));
   return element;
 }
 

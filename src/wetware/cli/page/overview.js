@@ -2,7 +2,7 @@
 
 import { act, address, get } from "./api.js";
 import { h } from "./dom.js";
-import { button, code, duration, heading, link, muted, number, offsetOf, owner, paged, pager, plural, section, table, time } from "./widgets.js";
+import { button, code, duration, heading, link, muted, number, offsetOf, owner, paged, pager, plural, section, table, time, withCode } from "./widgets.js";
 
 const KINDS = {
   store: ["bad", "store"],
@@ -27,7 +27,7 @@ export function problemList(problems, ...more) {
         h(`span.badge.${tone}`, null, label),
         h("span.title", null, problem.title, owner(problem)),
         h("span.muted", null, time(problem.since)),
-        h("span.detail", null, problem.detail)));
+        h("span.detail", null, withCode(problem.detail))));
   }), more);
 }
 
@@ -78,10 +78,10 @@ function tiles({ totals, nodes }) {
   const { jobs, functions } = totals ?? {};
   return h("div.tiles", null,
     totals && [
-      tile("queues", number(jobs.waiting), "Jobs waiting", `${number(jobs.running)} running, ${number(jobs.done)} done`),
+      tile("queues", number(jobs.waiting), "Jobs waiting", `${number(jobs.running)} running, ${number(jobs.done)} done in ${plural(totals.queues, "queue")}`),
       tile("services", `${totals.ready} of ${totals.desired}`, "Replicas ready", plural(totals.services, "service")),
       tile("functions", number(functions.suspended), "Functions suspended", `${number(functions.running)} running, ${number(functions.done)} done`),
-      tile("schedules", number(totals.schedules), "Schedules", plural(totals.queues, "queue")),
+      tile("schedules", number(totals.schedules), "Schedules"),
     ],
     tile("nodes", number(nodes), "Nodes", "reachable"));
 }

@@ -7,6 +7,8 @@ import { approvals, attention, overview, problems } from "./overview.js";
 import * as work from "./work.js";
 
 const REFRESH_MILLISECONDS = 2000;
+const LOADING_MILLISECONDS = 300;
+const UNRESPONSIVE_MILLISECONDS = 5000; // longer than the status of a store without a quorum takes
 
 // Each tab has a title and its views, by the first segment of their address. The first view is the tab's own.
 const TABS = [
@@ -26,6 +28,7 @@ const TABS_BY_MODE = { cluster: TABS, local: TABS.slice(0, 2), approvals: TABS.s
 let latest = 0; // the number of the last refresh; the response to an earlier one must not replace its view
 let timer;
 let shownAddress;
+let shownAt; // when the content of the view was read; undefined if there is none
 
 const show = (id, content) => patch(document.getElementById(id), [...h("div", null, content).childNodes]);
 
@@ -37,10 +40,27 @@ function showNavigation(tabs, name, state) {
   document.title = total ? `(${total}) wetware` : "wetware";
 }
 
+/** Show why the view is out of date, and how old it is. With an empty message, mark it as current. */
+function showStale(message) {
+  showBanner("problem", message && shownAt ? `${message} (The data below is from ${shownAt.toLocaleTimeString()}.)` : message);
+  document.getElementById("view").classList.toggle("stale", Boolean(message));
+}
+
+function showLoading() {
+  show("view", h("p.muted", null, "Loading …"));
+  shownAddress = shownAt = undefined;
+}
+
 async function refresh() {
   clearTimeout(timer);
   const number = ++latest;
   const hash = location.hash;
+  // Requests to a lost cluster fail only after `--timeout`. Until then, old data must not look current.
+  const after = (milliseconds, action) => setTimeout(() => number === latest && action(), milliseconds);
+  const watchdogs = [
+    after(LOADING_MILLISECONDS, () => hash !== shownAddress && showLoading()),
+    after(UNRESPONSIVE_MILLISECONDS, () => showStale("The cluster is not responding.")),
+  ];
   let content, failure;
   try {
     const state = { questions: [], leashes: [], silent: [], ...(await request("/overview")) };
@@ -55,11 +75,14 @@ async function refresh() {
   } catch (error) {
     failure = error;
   }
+  watchdogs.forEach((each) => clearTimeout(each));
   if (number !== latest) return;
-  showBanner("problem", failure?.message ?? "");
   // After a failure, the last content stays, dimmed, unless it belongs to another address.
-  if (!failure || hash !== shownAddress) show("view", content);
-  document.getElementById("view").classList.toggle("stale", Boolean(failure));
+  if (!failure || hash !== shownAddress) {
+    show("view", content);
+    shownAt = failure ? undefined : new Date();
+  }
+  showStale(failure?.message ?? "");
   shownAddress = hash;
   if (!document.hidden) timer = setTimeout(refresh, REFRESH_MILLISECONDS);
   else timer = setTimeout(refresh, 5 * REFRESH_MILLISECONDS); // the count in the title stays current

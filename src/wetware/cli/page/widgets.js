@@ -37,6 +37,8 @@ export function time(seconds) {
 export const link = (text, path, query) => h("a", { href: address(path, query) }, text);
 export const muted = (...content) => h("p.muted", null, ...content);
 export const code = (text) => h("code", null, text);
+/** Show the commands in a message, which are between backticks, as code. */
+export const withCode = (text) => text.split(/`(ww [^`]+)`/).map((part, at) => (at % 2 ? code(part) : part));
 export const owner = (row) => row.owner && h("span.owner", { title: `Account ${row.account}` }, row.owner);
 
 export function badge(state, text = state) {
@@ -44,7 +46,9 @@ export function badge(state, text = state) {
   return h(`span.badge.${tone}`, null, text);
 }
 
-export function button(label, onclick, { danger = false, about = "", ...attributes } = {}) {
+export function button(label, action, { danger = false, about = "", ...attributes } = {}) {
+  // The second click of a double click would repeat the action, or hit the row that has moved into its place.
+  const onclick = (event) => void (event.detail < 2 && action(event));
   return h(danger ? "button.danger" : "button", { type: "button", onclick, "aria-label": about && `${label} ${about}` || null, ...attributes }, label);
 }
 
@@ -106,5 +110,5 @@ export function filters(route, counts) {
   return h("div.filters", { "data-key": "filters" },
     all.map(([name, count]) => h("a.chip", { href: address(route.path, { state: name, search }), "aria-current": name === state && "true" }, `${name || "all"} ${number(count)}`)),
     h("form", { onsubmit, role: "search", "data-key": address(route.path, { search }) },
-      h("input", { type: "search", name: "search", value: search, placeholder: "Search by name", "aria-label": "Search by name" })));
+      h("input", { type: "search", name: "search", value: search, placeholder: "Search by name (Enter)", "aria-label": "Search by name" })));
 }

@@ -4,7 +4,7 @@ import { act, address, confirmed, get, request } from "./api.js";
 import { h } from "./dom.js";
 import { requestCard } from "./overview.js";
 import {
-  badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time,
+  badge, button, code, duration, facts, filters, heading, link, muted, number, offsetOf, owner, pager, plural, section, size, table, textSection, time, withCode,
 } from "./widgets.js";
 
 const MAX_REPLICA_LOGS = 5;
@@ -22,7 +22,7 @@ async function list(route, query, columns, empty) {
 }
 
 function reasonSection(reasons = []) {
-  const cards = reasons.map(({ text, since }) => h("li.card.bad", null, h("div", null, text), since > 0 && h("div.muted", null, "First seen ", time(since))));
+  const cards = reasons.map(({ text, since }) => h("li.card.bad", null, h("div", null, withCode(text)), since > 0 && h("div.muted", null, "First seen ", time(since))));
   return reasons.length > 0 && section("Why it cannot start", h("ul.cards", null, cards));
 }
 
@@ -43,6 +43,16 @@ function outputSections(view) {
     view.files?.length > 0 && section("Files", table(view.files, (file) => file.name, { Name: (file) => h("a", { href: file.url }, file.name), "#Size": (file) => size(file.size) })),
     view.omitted > 0 && muted(`${number(view.omitted)} more files and pictures are not listed.`),
   ];
+}
+
+function attemptSection({ attempts = [] }) {
+  return attempts.length > 0 && section("Attempts", table(attempts, (row) => `${row.number} ${row.started}`, {
+    Attempt: (row) => String(row.number),
+    Node: (row) => row.node,
+    Started: (row) => time(row.started),
+    "#Duration": (row) => row.ended > 0 && duration(Math.max(row.ended - row.started, 0)),
+    Error: (row) => row.error,
+  }));
 }
 
 function cancelOrRemove(subject, view, parent) {
@@ -80,6 +90,10 @@ const jobColumns = (queue) => ({
 export async function queue(route) {
   const [, account, name] = route.path;
   const { content, counts } = await list(route, { kind: "jobs", account, name }, jobColumns(name), "The queue has no jobs.");
+  if (!Object.values(counts).some(Boolean)) {
+    const { rows, total } = await get("/list", { kind: "queues", account, search: name });
+    if (total === rows.length && !rows.some((row) => row.name === name)) return [heading([link("Queues", ["queues"])], name), muted("There is no such queue.")];
+  }
   const count = plural(counts.failed + counts.cancelled, "job");
   const retry = () => act({ what: "retry all", kind: "job", account, queue: name }, "The jobs were added again.");
   const ask = () => confirmed("Retry", `Retry ${count} in ${name}?`, "All failed and cancelled jobs of the queue run again.", retry);
@@ -95,13 +109,7 @@ export async function job({ path: [kind, account, queue, name] }) {
     facts({ ...usage(view), Due: view.due > Date.now() / 1000 && time(view.due) }),
     reasonSection(view.reasons),
     errorSection(view),
-    view.attempts.length > 0 && section("Attempts", table(view.attempts, (row) => row.number, {
-      Attempt: (row) => String(row.number),
-      Node: (row) => row.node,
-      Started: (row) => time(row.started),
-      "#Duration": (row) => row.ended > 0 && duration(Math.max(row.ended - row.started, 0)),
-      Error: (row) => row.error,
-    })),
+    attemptSection(view),
     textSection("Item", view.item),
     outputSections(view),
   ];
@@ -154,22 +162,37 @@ export async function functions(route) {
   return [heading([], "Functions"), content];
 }
 
+/** The form that answers an `expect`. */
+function answerForm(subject, { address }) {
+  const send = ({ target }) => {
+    const input = target.form.elements.text;
+    if (input.value.trim()) act({ what: "answer function", ...subject, address, text: input.value }, "The answer was sent.");
+    else input.focus();
+  };
+  const hint = "Answer: JSON, or else text";
+  return h("form.actions", { onsubmit: (event) => event.preventDefault() },
+    h("input", { name: "text", placeholder: hint, "aria-label": hint, autocomplete: "off", maxlength: 2000 }),
+    button("Answer", send, { about: address }));
+}
+
 export async function durableFunction({ path: [kind, account, name] }, { questions }) {
   const subject = { kind, account, name };
   const view = await get("/detail", subject);
   const waitCard = (wait) => {
     const own = questions.find((request) => request.key === wait.key);
     if (own) return requestCard(own);
-    const who = wait.to ? `Only ${wait.to} can answer` : ["Answer with ", code(`ww function answer ${wait.address}`)];
-    return h("li.card.warn", { "data-key": `other ${wait.key}` }, h("div.request", null, wait.what || "An answer"), h("div.muted", null, who, " · asked ", time(wait.since)));
+    const who = wait.to ? `Only ${wait.to} can answer` : ["Answer here, or with ", code(`ww function answer ${wait.address} VALUE`)];
+    return h("li.card.warn", { "data-key": `other ${wait.key}` }, h("div.request", null, wait.what || "An answer"), h("div.muted", null, who, " · asked ", time(wait.since)),
+      !wait.to && answerForm(subject, wait));
   };
   return [
     heading([link("Functions", ["functions"])], name, badge(view.state), cancelOrRemove(subject, view, address(["functions"]))),
     facts({ ...usage(view), Started: time(view.started), "Next timer": time(view.due), "Not suspended because of": view.stays?.join(", ") }),
     reasonSection(view.reasons),
-    view.waits?.length > 0 && section("Waits for", h("ul.cards", null, view.waits.map(waitCard))),
+    view.waits?.length > 0 && section("Waits for", view.warnings.map((text) => h("p.banner.error", null, `It may wait forever: ${text}`)), h("ul.cards", null, view.waits.map(waitCard))),
     textSection("Waits at", view.lines?.join("\n")),
     errorSection(view),
+    attemptSection(view),
     textSection("Arguments", view.item),
     outputSections(view),
     textSection("Source", view.source?.trimEnd().split("\n").map((line, at) => `${String(at + 1).padStart(3)}  ${line}`).join("\n")),

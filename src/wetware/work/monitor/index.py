@@ -128,6 +128,7 @@ class Group:
         self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
         self.reasons: dict[str, Waiting] = {}
         self.waits: dict[str, list[Wait]] = {}  # the requests of each function to people
+        self.warnings: dict[str, list[str]] = {}  # why a function's requests may never be answered
         self.service: Service | None = None
         self.service_changed = 0.0
         self.placement: dict[int, list[str]] = {}  # the `where` of each version
@@ -223,6 +224,7 @@ class WorkIndex:
         is_result, old = place.kind in (DONE, ENDED), table.entries.get(place.key)
         if place.kind == FUNCTION:
             group.waits.pop(place.key, None)
+            group.warnings.pop(place.key, None)
         if value is None:
             # One transaction writes the result and deletes the task, or the reverse for a retry. The deletion
             # must not remove the entry that the write has just made.
@@ -323,6 +325,8 @@ def _function(group: Group, place: Place, function: Function, version: int, now:
     waits = waits_in(place, function)
     if to_people := [wait for wait in waits if wait.to and math.isfinite(wait.since)]:
         group.waits[place.key] = to_people
+        if function.warnings:
+            group.warnings[place.key] = [str(each) for each in function.warnings]
     awaited = [f"{wait.to}: {wait.what}" if wait.to else f"an answer to {wait.address}" for wait in waits[:3]]
     detail = "; ".join([*awaited, *map(str, function.lines[:1])])[:MAX_DETAIL_LENGTH]
     if function.holder:

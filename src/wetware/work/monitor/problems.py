@@ -151,6 +151,17 @@ def _function_problems(group: Group) -> Iterator[Problem]:
     for wait in group.approvals():
         by_person.setdefault(wait.to, []).append(wait)
     for person, waits in by_person.items():
-        oldest = min(waits, key=lambda wait: wait.since)
         title = f"{_plural(len(waits), 'approval request')} for {person}"
-        yield Problem("approval", title, oldest.what, (*prefix, oldest.place.key), oldest.since, oldest.id)
+        doubtful = [wait for wait in waits if _warning(group, wait)]
+        oldest = min(doubtful or waits, key=lambda wait: wait.since)
+        if doubtful:
+            title += ", who is unknown or may not answer"
+        detail = _warning(group, oldest) or oldest.what
+        yield Problem("approval", title, detail, (*prefix, oldest.place.key), oldest.since, oldest.id)
+
+
+def _warning(group: Group, wait: Wait) -> str:
+    """Return a node's warning that the addressee of a request cannot answer it, or ""."""
+    # A function can ask several people, and each warning quotes one of them (`function_turn.py`).
+    warnings = group.warnings.get(wait.place.key, ())
+    return next((each for each in warnings if f"account {wait.to[:100]!r}" in each), "")
