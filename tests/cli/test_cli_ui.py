@@ -271,7 +271,7 @@ async def test_static_files_have_a_content_security_policy(page):
 
 @pytest.mark.slow
 @NEEDS_BROWSER
-async def test_browser_shows_arguments_as_text_and_kills_after_confirmation(page, node, tmp_path):
+async def test_browser_shows_arguments_as_text_and_kills_after_confirmation(page, node, client, tmp_path):
     process = await node.spawn(SPIN, args=[SCRIPT])
     async with opened(f"{page}/#expired", tmp_path / "browser") as browser:
         await browser.shows("open the address that `ww ui` printed")
@@ -286,6 +286,15 @@ async def test_browser_shows_arguments_as_text_and_kills_after_confirmation(page
         assert await browser.run("document.activeElement.textContent") == "Go back"
         await browser.run("document.getElementById('ask-yes').click()")
         await browser.shows("No process is running")
+        await browser.run("location.hash = '/queue//typo'")
+        await browser.shows("There is no such queue")
+        function = Function(due=math.inf, asks={"1": ["", "the invoice", 1.0]}, warnings=["no such account"])
+        await (await client.reached()).work.put("functions/function/f", function.content())
+        await browser.run("location.hash = '/function//f'")
+        await browser.shows("the invoice", "It may wait forever: no such account")
+        await browser.run("document.querySelector('input').value = '12'")
+        await browser.click("button", "Answer")
+        await browser.shows("The answer was sent")
         await browser.run("window.fetch = () => new Promise(() => {})")  # as if the cluster were lost
         await browser.shows("The cluster is not responding", "The data below is from")
         await browser.run("location.hash = '/store'")
