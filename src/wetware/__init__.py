@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from wetware.client.failover import Roaming
     from wetware.client.remote import RemoteNode, RemoteProcess
     from wetware.client.supervisor import Backoff, Child, Supervisor
+    from wetware.cluster.core.policy import Policy
     from wetware.cluster_client import ClusterClient, connect
     from wetware.cluster_node import Cluster
     from wetware.errors import WetwareError
@@ -70,6 +71,7 @@ __all__ = [
     "Node",
     "NotFoundError",
     "NotRunnableError",
+    "Policy",
     "Pool",
     "Process",
     "ProcessHandle",
@@ -115,6 +117,7 @@ _MODULE_OF = {
     "Jobs": "work.jobs",
     "Limits": "wasm.limits",
     "Membrane": "capnp.rpc.membrane",
+    "Policy": "cluster.core.policy",
     "Pool": "pool.pool",
     "ProcessHandle": "protocols",
     "ProcessInfo": "spawn.process_info",

@@ -51,7 +51,7 @@ from wetware.host.account_sessions import AccountSessions
 from wetware.host.cluster_keys import ClusterKeys
 from wetware.host.cluster_peers import PEERING, ClusterPeers
 from wetware.host.cluster_services import ClusterServices
-from wetware.host.extension import ClusterContext
+from wetware.host.extension import ClusterContext, errors_logged
 from wetware.host.handoffs import NodeHandoffs
 from wetware.host.terminal import Terminal
 from wetware.schema.pubsub_capnp import Router
@@ -162,6 +162,8 @@ class Cluster:
             raise LocalError(
                 f"cannot listen on {wanted} without a cluster key: create one with `ww cluster key create`"
             )
+        if not isinstance(policy, Policy | None):
+            raise LocalError(f"policy must be a wetware.Policy, not {policy!r}: use Policy.parse(text)")
         self.meta = tuple(meta)
         for entry in self.meta:
             if entry.startswith(RESERVED_META_PREFIX):
@@ -314,7 +316,8 @@ class Cluster:
         """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes."""
         # The node stays reachable meanwhile: it may be the one through which the results are stored.
         for extension in reversed(self.node.guests.extensions):
-            await extension.finish_work(grace)
+            with errors_logged(extension, "finish_work"):
+                await extension.finish_work(grace)
         self._running.listener.shut()
         await self.node.drain()
 
@@ -345,7 +348,8 @@ class Cluster:
         self._keys.given = ring
         self._use_keys()
         for extension in self.node.guests.extensions:
-            extension.keys_changed(ring)
+            with errors_logged(extension, "keys_changed"):
+                extension.keys_changed(ring)
 
     def use_policy(self, policy: Policy) -> None:
         """Switch to another policy. An account that loses a capability is revoked on this node."""

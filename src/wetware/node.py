@@ -169,6 +169,8 @@ class Node(WorkMethods):
                 raise LocalError(f"a compile timeout must be a positive number of seconds, not {seconds}")
         if compile_memory is not None and compile_memory < 1:
             raise LocalError(f"compile_memory must be a positive number of bytes, not {compile_memory}")
+        if callable(extensions) or not all(map(callable, extensions)):
+            raise LocalError(f"extensions must be a list of classes, such as [Mail], not {extensions!r}")
         self._max_processes = max_processes
         self._max_memory = max_memory
         self._cache = cache
@@ -229,8 +231,8 @@ class Node(WorkMethods):
         if self._parts is None:
             return
         engine, linkage, executor, loader = self._parts
-        for extension in reversed(self._guests.extensions if self._guests else ()):
-            await extension.stop()
+        if self._guests is not None:
+            await self._guests.stop()
         await executor.close()
         if self._guests is not None:
             await self._guests.close()
@@ -246,8 +248,8 @@ class Node(WorkMethods):
 
         Web applications get a few seconds to finish the requests in progress.
         """
-        for extension in reversed(self._guests.extensions if self._guests else ()):
-            await extension.drain()
+        if self._guests is not None:
+            await self._guests.drain()
         await self._running[2].close()
 
     @property
@@ -419,6 +421,7 @@ class Node(WorkMethods):
             import socket
 
             from wetware.host.blob_peers import node_blobs
+            from wetware.host.extension import create_extension
             from wetware.host.guest_sessions import Guests
 
             _, _, runs, loader = self._running
@@ -433,7 +436,7 @@ class Node(WorkMethods):
                 guests.extensions += self._features.ordered
             else:
                 guests = Guests(*parts)
-            guests.extensions += [make(guests) for make in self._extensions]
+            guests.extensions += [create_extension(make, guests) for make in self._extensions]
             self._guests = guests
         return self._guests
 

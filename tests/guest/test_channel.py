@@ -122,7 +122,7 @@ async def test_a_standard_stream_can_be_replaced_by_the_channel(node, channel_c,
 async def test_second_receiver_is_rejected(node, channel_c, host):
     process = await spawn(node, channel_c, "close")
     host(process)
-    with pytest.raises(LocalError, match="one receiver"):
+    with pytest.raises(LocalError, match="already has a receiver"):
         host(process)
 
 

@@ -1,5 +1,6 @@
 """The core runs without features, and extensions attach without changes to the source."""
 
+import asyncio
 import contextlib
 import subprocess
 import sys
@@ -135,3 +136,70 @@ async def test_node_without_features_refuses_a_leashed_grant(tmp_path):
             cluster._sessions.make(cluster.me, policy.default)
         with pytest.raises(LocalError, match="features=False"):
             _ = node.store
+
+
+SPIN = b'(module (func (export "_start") (loop (br 0))))'
+
+
+class Failing(Extension):
+    def revoke(self, account, reason):
+        raise RuntimeError
+
+    async def stop(self):
+        raise RuntimeError
+
+    async def close(self):
+        raise RuntimeError
+
+
+async def test_failing_extension_stops_neither_a_revocation_nor_the_shutdown(tmp_path, caplog):
+    ada, first, last = ephemeral_key(), Greeting("first"), Greeting("last")
+    last.capabilities = lambda *_, **__: {}
+    async with started(tmp_path, extensions=[lambda _: first, Failing, lambda _: last]) as (node, _, runtime):
+        async with connect(runtime=runtime, key=ada) as client:
+            detached = node.find((await (await client.reached()).spawn(SPIN, detached=True)).pid)
+        node.guests.revoke(ada.peer, "ada has left")
+        await detached.monitor()
+        own = await node.spawn(SPIN)
+    await own.monitor()
+    assert ada.peer in last.revoked
+    assert first.events[-1] == "first closes"
+    logged = [record.getMessage() for record in caplog.records if record.name == "wetware.extensions"]
+    assert logged == [f"Failing.{method} failed" for method in ("revoke", "stop", "close")]
+
+
+async def test_two_extensions_cannot_provide_the_same_name(tmp_path):
+    async with started(tmp_path, extensions=[lambda _: Greeting()] * 2) as (_, cluster, _):
+        with pytest.raises(LocalError, match="Greeting and Greeting both provide 'greeting'"):
+            cluster._sessions.make(cluster.me, Grant(everything=True))
+
+
+def test_mistakes_in_an_extension_or_a_policy_are_rejected_with_advice():
+    async def revoke(self, account, reason): ...
+
+    with pytest.raises(LocalError, match=r"Mail\.revoke with `def`"):
+        type("Mail", (Extension,), {"revoke": revoke})
+    with pytest.raises(LocalError, match="set of names"):
+        type("Mail", (Extension,), {"grants": "mail"})
+    for extensions in (Failing, [Failing()]):
+        with pytest.raises(LocalError, match="list of classes"):
+            Node(extensions=extensions)
+    with pytest.raises(LocalError, match=r"Policy\.parse"):
+        Cluster(Node(), policy="policy.toml")
+
+
+@pytest.mark.parametrize("from_local", [True, False])
+async def test_local_and_remote_processes_can_be_linked(tmp_path, from_local):
+    runtime = RuntimeDirectory(tmp_path / "run")
+    async with (
+        Node(blob_dir=tmp_path / "blobs") as node,
+        Cluster(node, runtime=runtime),
+        Node(blob_dir=tmp_path / "blobs") as second,
+        Cluster(second, runtime=runtime) as other,
+        connect(other.address, runtime=runtime, key=ephemeral_key(), timeout=120) as client,
+    ):
+        await other.wait_for(2, timeout=120)
+        local, remote = await node.spawn(SPIN), await (await client.reached()).spawn(SPIN)
+        await (local.link(remote) if from_local else remote.link(local))
+        await asyncio.create_task(local.kill())
+        assert type(await remote.monitor()).__name__ == "Linked"

@@ -18,5 +18,17 @@ class Completed:
     def __await__(self) -> Generator[Any, None, None]:
         yield from ()
 
+    # With these three methods it counts as a coroutine, which `asyncio.create_task` requires.
+    def send(self, _value: None) -> None:
+        """Finish immediately."""
+        raise StopIteration
+
+    def throw(self, error: BaseException | type[BaseException], *_details: object) -> None:
+        """Raise the error, such as a cancellation."""
+        raise error
+
+    def close(self) -> None:
+        """Do nothing."""
+
 
 COMPLETED: Final = Completed()

@@ -29,6 +29,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, TypeVar, Unpack, cast, overload
 
+from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client
 from wetware.capnp.pending import undone_if_cancelled
 from wetware.capnp.rpc.exceptions import MAX_REASON, DisconnectedError, UnimplementedError
@@ -465,6 +466,7 @@ class RemoteNode(RemoteWorkMethods):
         answer = await self.ask(self.executor.introduce(process=client_of(process)))
         return answer.capability if kind is None else answer.capability._as(kind)  # noqa: SLF001 - casts the capability
 
+    @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """Return this node as a pool, like `Node.pool`: runs wait until the node has capacity."""
         from wetware.pool.pool import OneNode, Pool

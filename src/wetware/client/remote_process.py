@@ -12,7 +12,7 @@ Tests: `tests/client/test_remote.py`.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import ClosedError
@@ -91,6 +91,14 @@ class RemoteProcess(ProcessHandle):
                 self._end = None
                 end.cancel()
 
+    async def link(self, other: Any) -> None:
+        """Link to a remote or a local process, so that the end of either kills the other. Idempotent."""
+        await super().link(_as_capability(other))
+
+    async def unlink(self, other: Any) -> None:
+        """Undo `link`. Does nothing if the processes are not linked."""
+        await super().unlink(_as_capability(other))
+
     async def _watch(self) -> ExitReason:
         try:
             self.reason = reason_of((await self.capability.reason()).reason, self.node.peer)
@@ -113,3 +121,9 @@ class RemoteProcess(ProcessHandle):
 
     def __repr__(self) -> str:
         return f"<process {self.address}>"
+
+
+def _as_capability(process: Any) -> Any:
+    """Return the capability of a local `Process`, and anything else unchanged."""
+    # Not `isinstance`: importing `Process` would load the engine into every client.
+    return process.client if hasattr(process, "fiber") else process

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError, WetwareError
+from wetware.host.cluster_services import ClusterServices
+from wetware.host.extension import errors_logged
 from wetware.host.peering import PeeringServer
 from wetware.schema.core_capnp import Session
 from wetware.services.blobs.core.access import Viewer
@@ -78,8 +80,14 @@ class AccountSessions:
             builder.exec = held("exec", guests.tenant(account, grant.limits, own_only=True))
         builder.cap_store = held("capStore", guests.cap_store.granted(account, grant))
         named: dict[str, Any] = {}
+        providers: dict[str, str] = {}
         for extension in guests.extensions:
-            named.update(extension.capabilities(account, grant, introduced=introduced))
+            provider = type(extension).__name__
+            for name, capability in extension.capabilities(account, grant, introduced=introduced).items():
+                # Only `Cluster.extras` may replace a capability.
+                if name in named and not isinstance(extension, ClusterServices):
+                    raise LocalError(f"{providers[name]} and {provider} both provide {name!r}: rename one")
+                named[name], providers[name] = capability, provider
         if "accounts" in named:  # a field of the session, not an extra
             builder.accounts = named.pop("accounts")
         if named:
@@ -108,7 +116,8 @@ class AccountSessions:
         previous = copy.copy(self._policy)
         self._policy.update(policy)
         for extension in self._guests().extensions:
-            extension.policy_changed(previous)
+            with errors_logged(extension, "policy_changed"):
+                extension.policy_changed(previous)
 
     def blob_rights(self, account: str) -> BlobRights:
         """Return an account's current rights to blobs. If it may not log in, it can read only its own."""

@@ -6,6 +6,7 @@ Invariants:
    may use the ones before it for as long as it runs.
 2. Deny by default: an extension returns only the capabilities that the account's grant names.
 3. The constructor runs as soon as a process holds a capability, so it must import nothing heavy.
+4. An extension that fails during a revocation, a reload or the shutdown cannot stop the others or the core.
 
 Tests: `tests/host/test_extension.py`.
 """
@@ -13,11 +14,15 @@ Tests: `tests/host/test_extension.py`.
 from __future__ import annotations
 
 import contextlib
+import inspect
+import logging
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final
+
+from wetware.errors import LocalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from wetware.base.metrics import Metric
     from wetware.capnp.client import Client
@@ -29,10 +34,13 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.account_sessions import AccountSessions
     from wetware.host.cluster_peers import ClusterPeers
+    from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
     from wetware.host.spawn_plan import SpawnPlan
 
-__all__ = ["ClusterContext", "Extension"]
+__all__ = ["ClusterContext", "Extension", "create_extension", "errors_logged"]
+
+log: Final = logging.getLogger("wetware.extensions")
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +80,19 @@ class Extension:
     """
 
     grants: ClassVar[frozenset[str]] = frozenset()
+
+    def __init__(self, guests: Guests | None = None) -> None:
+        """Create the extension. `guests` is `Node.guests`, which gives access to the node's processes."""
+
+    def __init_subclass__(cls) -> None:
+        # An `async def revoke` would never be awaited, so the account would silently keep its capabilities.
+        for name, method in vars(cls).items():
+            if not inspect.isfunction(base := vars(Extension).get(name)) or not inspect.isfunction(method):
+                continue
+            if inspect.iscoroutinefunction(method) != (is_async := inspect.iscoroutinefunction(base)):
+                raise LocalError(f"define {cls.__name__}.{name} with `{'async def' if is_async else 'def'}`")
+        if isinstance(vars(cls).get("grants"), str):
+            raise LocalError(f"{cls.__name__}.grants must be a set of names, such as {{{cls.grants!r}}}")
 
     # --- authority ---
     def capabilities(
@@ -136,3 +157,20 @@ class Extension:
 
     async def close(self) -> None:
         """Release everything. No process is running."""
+
+
+def create_extension(factory: Callable[[Guests], Extension], guests: Guests) -> Extension:
+    """Call an entry of `Node(extensions=…)`. Raises `LocalError` if it does not return an `Extension`."""
+    extension: object = factory(guests)
+    if not isinstance(extension, Extension):
+        raise LocalError(f"{factory!r} returned {extension!r}: it must return a wetware.Extension")
+    return extension
+
+
+@contextlib.contextmanager
+def errors_logged(extension: Extension, method: str) -> Iterator[None]:
+    """Log an error of an extension's method instead of raising it, so that the remaining steps still run."""
+    try:
+        yield
+    except Exception:
+        log.exception("%s.%s failed", type(extension).__name__, method)

@@ -23,6 +23,7 @@ from wetware.cluster.net.view import NoView
 from wetware.errors import WetwareError
 from wetware.host.client_session import ClientSession
 from wetware.host.executor_capability import ExecutorFacade, ProcessFacade
+from wetware.host.extension import errors_logged
 from wetware.host.guest_connection import GUEST_OPTIONS, GuestConnection
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
@@ -154,7 +155,8 @@ class Guests:
         self.channels.revoke(account, why)
         self.blobs.revoke(account, why)
         for extension in self.extensions:
-            extension.revoke(account, why)
+            with errors_logged(extension, "revoke"):
+                extension.revoke(account, why)
         self.end_processes(account, why)
 
     def process_counts(self) -> dict[PeerId, int]:
@@ -332,13 +334,26 @@ class Guests:
         task.add_done_callback(self._tasks.discard)
         return task
 
+    async def drain(self) -> None:
+        """Let the extensions finish the requests in progress."""
+        for extension in reversed(self.extensions):
+            with errors_logged(extension, "drain"):
+                await extension.drain()
+
+    async def stop(self) -> None:
+        """Make the extensions stop starting processes. Call this before `Executor.close`."""
+        for extension in reversed(self.extensions):
+            with errors_logged(extension, "stop"):
+                await extension.stop()
+
     async def close(self) -> None:
         """Close all tasks and connections. Call this after `Executor.close`, when no guest is running."""
         await self.remote_nodes.close()
         await self.blobs.close()
         await self.cap_store.leave()
         for extension in reversed(self.extensions):
-            await extension.close()
+            with errors_logged(extension, "close"):
+                await extension.close()
         self.cap_store.close()
         for task in self._tasks:
             task.cancel()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Self, TypeVar, cast, overload
 
 from wetware.base.completed import COMPLETED, Completed
 from wetware.host.bootstrap import Offer
@@ -26,12 +26,16 @@ from wetware.wasm.streams.inputs import InputWriter, PipeInput
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.spawn_plan import SpawnPlan
+    from wetware.schema.process_capnp import Process_Server
     from wetware.serving.site import Site
+    from wetware.spawn.process import ProcessHandle
     from wetware.spawn.process_info import ProcessInfo
     from wetware.wasm.fiber import Fiber
     from wetware.wasm.isolation.guest import IsolatedGuest
@@ -236,17 +240,25 @@ class Process:
         self.executor.apply(Resume(self.entry))
         return COMPLETED
 
-    def link(self, other: Process) -> Completed:
+    def link(self, other: Process | ProcessHandle) -> Awaitable[None]:
         """Link two processes, so that the end of either, for any reason, kills the other. Idempotent.
 
-        Raises `LocalError` if `other` is on another node, and `LimitError` if there are too many links.
+        A link to a remote process exists only once the result has been awaited.
+
+        Raises:
+            LocalError: `other` belongs to another `Node` object of this program.
+            LimitError: there are too many links.
         """
+        if not isinstance(other, Process):
+            return other.link(cast("Process_Server", self.client))
         self.executor.check_own(other)
         self.executor.apply(Link(self.entry, other.entry))
         return COMPLETED
 
-    def unlink(self, other: Process) -> Completed:
+    def unlink(self, other: Process | ProcessHandle) -> Awaitable[None]:
         """Undo `link`. Does nothing if the processes are not linked."""
+        if not isinstance(other, Process):
+            return other.unlink(cast("Process_Server", self.client))
         self.executor.check_own(other)
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
