@@ -121,7 +121,7 @@ async def test_provider_replaces_its_own_entries_after_reconnecting(nodes):
 
 
 async def test_unresponsive_node_does_not_delay_the_others(nodes, monkeypatch):
-    monkeypatch.setattr(provider, "ROUND", 0.01)
+    monkeypatch.setattr(provider, "UPDATE_TIMEOUT_SECONDS", 0.01)
     nodes.silent["b"] = asyncio.Event()
     nodes.start("c")
     one = Provider("http", Thing())

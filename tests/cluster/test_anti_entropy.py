@@ -4,11 +4,11 @@ from heartbeats import peer
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.cluster.core.anti_entropy import BUCKETS, Parts, bucket_of
+from wetware.cluster.core.anti_entropy import BUCKETS, MemberBuckets, bucket_of
 
 
 def parts(members):
-    made = Parts()
+    made = MemberBuckets()
     for number, epoch in members.items():
         made.put(peer(number), epoch)
     return made
@@ -17,7 +17,7 @@ def parts(members):
 @given(st.dictionaries(st.integers(0, 200), st.integers(0, 3), max_size=20), st.randoms())
 def test_hashes_depend_only_on_current_members(members, chance):
     """Earlier members and the order of changes have no effect."""
-    made = Parts()
+    made = MemberBuckets()
     steps = [(n, e) for n in members for e in range(4)] + [(n, 9) for n in range(5)]
     chance.shuffle(steps)
     for number, epoch in steps:

@@ -10,16 +10,16 @@ from wetware.capnp.wire.packing import pack, unpack
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import HEARTBEAT, read_heartbeat
 from wetware.cluster.core.login import LOGIN, AccountSigner, Channel, Login
-from wetware.cluster.core.messages import Digest, Known, News, Probe
+from wetware.cluster.core.messages import BucketMembers, Digest, News, Probe
 from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
-from wetware.cluster.keys.envelope import Use, open_envelope, seal
+from wetware.cluster.keys.envelope import EnvelopePurpose, open_envelope, seal
 from wetware.cluster.keys.identity import NodeKey, PeerId
 from wetware.cluster.net.gossip_codec import OBITUARY, KeyVoice, read_gossip, read_obituary, write_gossip
 from wetware.errors import InternalError, WetwareError
 
 KEY, OTHER, THIRD = (NodeKey(bytes([n]) * 32) for n in (1, 2, 3))
-USE = Use("ww.test", b"\xde\xea")
+USE = EnvelopePurpose("ww.test", b"\xde\xea")
 RING = KeyRing([ClusterKey(bytes(32))])
 CHANNEL = Channel(KEY.peer, OTHER.peer, bytes(32), bytes(32))
 VOICES = {key.peer: KeyVoice(key, server=1, host="h", meta=["a=b"]) for key in (KEY, OTHER, THIRD)}
@@ -39,7 +39,7 @@ MESSAGES = [
     ),
     Probe(KEY.peer, (1, 1), OTHER.peer),
     Digest(tuple(range(64))),
-    Known((1, 2), ((THIRD.peer, 4),)),
+    BucketMembers((1, 2), ((THIRD.peer, 4),)),
 ]
 
 
@@ -178,6 +178,6 @@ def test_oversized_messages_are_rejected():
     bomb = pack(bytes(8 << 20))  # compressed by a factor of 16,000
     with pytest.raises(WetwareError):
         read_gossip(bomb[: 64 << 10], core())
-    many = Known((1,), tuple((THIRD.peer, n) for n in range(5000)))
+    many = BucketMembers((1,), tuple((THIRD.peer, n) for n in range(5000)))
     with pytest.raises(WetwareError):
         read_gossip(write_gossip(OTHER.peer, many), core())

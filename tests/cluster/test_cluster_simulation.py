@@ -25,7 +25,7 @@ def history(seed):
         world.freeze(chance.choice(peers), chance.uniform(0.2, 2.0))
         world.jump(chance.choice(peers), chance.uniform(0, 1e5))
         world.run(chance.uniform(2, 5))
-    assert not world.removals(quiet), f"seed {seed}: {world.story()}"
+    assert not world.removals(quiet), f"seed {seed}: {world.drop_reasons()}"
 
     # All nodes detect a death in time, and remove no other member. A lagging node gets more time.
     victim = chance.choice(peers[1:])
@@ -35,7 +35,7 @@ def history(seed):
     others = set(world.nodes) - {victim}
     removed = world.removals(quiet)
     assert {(node, event.peer) for _, node, event in removed} == {(node, victim) for node in others}
-    assert len(removed) == len(others), f"seed {seed}: {world.story()}"
+    assert len(removed) == len(others), f"seed {seed}: {world.drop_reasons()}"
 
     # A restart with the same key converges immediately, and the old epoch is forgotten.
     world.start(next(n for n in range(count) if peer_number(n) == victim))
@@ -67,7 +67,7 @@ def history(seed):
     world.until(world.agree, 10)
     quiet = world.now
     world.run(15)
-    assert not world.removals(quiet), f"seed {seed}: {world.story()}"
+    assert not world.removals(quiet), f"seed {seed}: {world.drop_reasons()}"
     return joined, died
 
 
@@ -174,7 +174,7 @@ def test_stalls_below_the_threshold_remove_no_member():
             awake[peer] = world.now + stall
             world.freeze(peer, stall)
         world.run(chance.uniform(0.1, 1))
-    assert not world.removals(), world.story()
+    assert not world.removals(), world.drop_reasons()
 
 
 def overload(seed, count, cost, seconds):
@@ -185,7 +185,7 @@ def overload(seed, count, cost, seconds):
     for peer in peers:
         world.slow(peer, cost * world.random.uniform(0.5, 1.5))
     world.run(seconds)
-    assert not world.removals(), world.story()
+    assert not world.removals(), world.drop_reasons()
     victim = world.random.choice(peers)
     patience = world.patience()
     assert patience > 1
@@ -220,7 +220,7 @@ def test_slow_node_gets_extra_time_without_delaying_failure_detection():
     world.until(world.agree, 5)
     world.slow(peers[3], 0.1)
     world.run(120)
-    assert not world.removals(), world.story()
+    assert not world.removals(), world.drop_reasons()
     assert [peer for peer in peers if world.nodes[peer].core.lag] == [peers[3]]
     world.crash(peers[5])
     others = set(peers) - {peers[5]}

@@ -5,7 +5,14 @@ from itertools import count
 
 import pytest
 
-from wetware.cluster.core.datagrams import HEAD_BYTES, MAX_DATAGRAM, Budget, Datagrams, Heard, Window
+from wetware.cluster.core.datagrams import (
+    HEADER_BYTES,
+    MAX_DATAGRAM,
+    Datagrams,
+    ReceivedDatagram,
+    TokenBucket,
+    Window,
+)
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
 
@@ -25,9 +32,9 @@ def end(peer, session=1, ring=RING, ns="ww"):
 def meet(one, other):
     """Establish a session between two ends."""
     heard = other.receive(one.greeting(nonce()))
-    assert heard == Heard(one.me, reply=True, session=heard.session)
+    assert heard == ReceivedDatagram(one.me, reply=True, session=heard.session)
     met = one.receive(other.reply(heard, nonce()))
-    assert met == Heard(other.me, met=True)
+    assert met == ReceivedDatagram(other.me, met=True)
 
 
 @pytest.fixture
@@ -45,10 +52,10 @@ def test_greeting_is_stateless_and_its_reply_establishes_a_session():
     assert heard.reply
     assert not bert.knows(ANNA)
     reply = bert.reply(heard, nonce())
-    assert len(reply) == len(greeting) == HEAD_BYTES
+    assert len(reply) == len(greeting) == HEADER_BYTES
     assert anna.receive(reply).met
-    assert bert.receive(anna.message(BERT, b"hello", nonce())) == Heard(ANNA, b"hello")
-    assert anna.receive(bert.message(ANNA, b"hello too", nonce())) == Heard(BERT, b"hello too")
+    assert bert.receive(anna.message(BERT, b"hello", nonce())) == ReceivedDatagram(ANNA, b"hello")
+    assert anna.receive(bert.message(ANNA, b"hello too", nonce())) == ReceivedDatagram(BERT, b"hello too")
 
 
 def test_replayed_datagram_is_dropped_but_reordering_is_allowed(pair):
@@ -114,7 +121,7 @@ def test_messages_are_delivered_throughout_a_key_rotation(pair):
                 assert receiver.receive(sender.message(receiver.me, b"x", nonce())).message == b"x"
 
 
-@pytest.mark.parametrize("size", [0, 1, HEAD_BYTES - 1, MAX_DATAGRAM + 1])
+@pytest.mark.parametrize("size", [0, 1, HEADER_BYTES - 1, MAX_DATAGRAM + 1])
 def test_zero_filled_datagram_of_any_size_is_dropped(pair, size):
     assert pair[1].receive(bytes(size)) is None
 
@@ -164,7 +171,7 @@ def test_session_and_window_tables_are_bounded(monkeypatch):
 
 
 def test_budget_enforces_rate_and_burst():
-    budget = Budget(rate=2, burst=3)
+    budget = TokenBucket(rate=2, burst=3)
     assert [budget.take(0.0) for _ in range(4)] == [True, True, True, False]
     assert budget.take(0.5)
     assert not budget.take(0.6)

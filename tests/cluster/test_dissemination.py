@@ -61,16 +61,16 @@ def test_plain_heartbeats_are_batched():
 
 def test_heartbeat_is_not_forwarded_twice():
     rumours = Dissemination(0.0)
-    assert not rumours.has_passed_on(beat(1, 1))
+    assert not rumours.has_forwarded(beat(1, 1))
     rumours.renewed(Record(beat(1, 5), 0.0))
-    assert rumours.has_passed_on(beat(1, 4))
-    assert rumours.has_passed_on(beat(1, 5))
-    assert not rumours.has_passed_on(beat(1, 6))
-    assert not rumours.has_passed_on(beat(1, 1, epoch=2))
+    assert rumours.has_forwarded(beat(1, 4))
+    assert rumours.has_forwarded(beat(1, 5))
+    assert not rumours.has_forwarded(beat(1, 6))
+    assert not rumours.has_forwarded(beat(1, 1, epoch=2))
     rumours.changed(beat(1, 1, epoch=2))
-    assert rumours.has_passed_on(beat(1, 6))
+    assert rumours.has_forwarded(beat(1, 6))
     rumours.forget(A)
-    assert not rumours.has_passed_on(beat(1, 1))
+    assert not rumours.has_forwarded(beat(1, 1))
 
 
 def test_death_notice_is_repeated_until_refuted():

@@ -30,15 +30,17 @@ def bound():
 async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypatch):
     endpoint = await bound(None)
     assert endpoint.address.is_wildcard
-    monkeypatch.setattr(module, "_ELSEWHERE", ())
+    monkeypatch.setattr(module, "_ROUTE_PROBE_HOSTS", ())
     for found, told in (
         ({socket.AF_INET: ["10.0.0.1"], socket.AF_INET6: []}, ["10.0.0.1"]),
         ({socket.AF_INET: ["127.0.0.1"], socket.AF_INET6: []}, ["127.0.0.1"]),
     ):
-        monkeypatch.setattr(module, "_of_interfaces", found.get)
+        monkeypatch.setattr(module, "_interface_addresses", found.get)
         assert [address.host for address in endpoint.told()] == told
     if endpoint.every_kind:
-        monkeypatch.setattr(module, "_of_interfaces", {socket.AF_INET: [], socket.AF_INET6: ["fd00::1"]}.get)
+        monkeypatch.setattr(
+            module, "_interface_addresses", {socket.AF_INET: [], socket.AF_INET6: ["fd00::1"]}.get
+        )
         assert [str(address) for address in endpoint.told()] == [f"[fd00::1]:{endpoint.address.port}"]
 
 

@@ -2,17 +2,24 @@
 
 import pytest
 
-from wetware.cluster.keys.envelope import MAX_PAYLOAD, EnvelopeError, Opened, Use, open_envelope, seal
+from wetware.cluster.keys.envelope import (
+    MAX_PAYLOAD,
+    EnvelopeError,
+    EnvelopePurpose,
+    OpenedEnvelope,
+    open_envelope,
+    seal,
+)
 from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import LimitError
 
-USE = Use("ww.test", b"\xde\xea")
+USE = EnvelopePurpose("ww.test", b"\xde\xea")
 KEY = NodeKey(bytes(range(32)))
 
 
 def test_sealed_envelope_opens_with_signer_and_payload():
     for payload in (b"", b"x", b"x" * 127, b"x" * 128, b"x" * MAX_PAYLOAD):
-        assert open_envelope(seal(KEY, USE, payload), USE) == Opened(KEY.peer, payload)
+        assert open_envelope(seal(KEY, USE, payload), USE) == OpenedEnvelope(KEY.peer, payload)
 
 
 def test_encoding_matches_libp2p():
@@ -26,9 +33,9 @@ def test_encoding_matches_libp2p():
 def test_envelope_for_another_domain_or_type_is_rejected():
     sealed = seal(KEY, USE, b"hello")
     with pytest.raises(EnvelopeError, match="did not sign"):
-        open_envelope(sealed, Use("ww.other", b"\xde\xea"))
+        open_envelope(sealed, EnvelopePurpose("ww.other", b"\xde\xea"))
     with pytest.raises(EnvelopeError, match="unexpected payload type"):
-        open_envelope(sealed, Use("ww.test", b"\xde\xeb"))
+        open_envelope(sealed, EnvelopePurpose("ww.test", b"\xde\xeb"))
 
 
 def test_any_flipped_bit_is_detected():

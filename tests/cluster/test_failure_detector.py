@@ -3,7 +3,7 @@
 import pytest
 from heartbeats import peer
 
-from wetware.cluster.core.failure_detector import Detector, Findings
+from wetware.cluster.core.failure_detector import Detector, TimeoutResults
 from wetware.errors import LocalError
 
 A, B = peer(1), peer(2)
@@ -12,12 +12,12 @@ A, B = peer(1), peer(2)
 def test_silent_node_is_suspected_then_declared_dead():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
-    assert detector.advance(2.4) == Findings()
-    assert detector.advance(2.5) == Findings(suspected=(A,))
-    assert detector.advance(3.9) == Findings()
+    assert detector.advance(2.4) == TimeoutResults()
+    assert detector.advance(2.5) == TimeoutResults(suspected=(A,))
+    assert detector.advance(3.9) == TimeoutResults()
     assert detector.suspects == {A}
-    assert detector.advance(4.0) == Findings(dead=(A,))
-    assert detector.advance(9.0) == Findings()
+    assert detector.advance(4.0) == TimeoutResults(dead=(A,))
+    assert detector.advance(9.0) == TimeoutResults()
     assert detector.watched == frozenset()
 
 
@@ -25,8 +25,8 @@ def test_late_tick_suspects_before_declaring_dead():
     """This always leaves time for indirect probes."""
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
-    assert detector.advance(100) == Findings(suspected=(A,))
-    assert detector.advance(100.1) == Findings(dead=(A,))
+    assert detector.advance(100) == TimeoutResults(suspected=(A,))
+    assert detector.advance(100.1) == TimeoutResults(dead=(A,))
 
 
 def test_new_heartbeat_clears_suspicion():
@@ -36,8 +36,8 @@ def test_new_heartbeat_clears_suspicion():
     assert detector.heard(A, 3.5, 3.5)
     assert not detector.heard(A, 3.6, 3.6)  # it was no longer suspected
     assert detector.suspects == frozenset()
-    assert detector.advance(6) == Findings()
-    assert detector.advance(6.2) == Findings(suspected=(A,))
+    assert detector.advance(6) == TimeoutResults()
+    assert detector.advance(6.2) == TimeoutResults(suspected=(A,))
 
 
 def test_old_heartbeat_delays_death_without_clearing_suspicion():
@@ -46,9 +46,9 @@ def test_old_heartbeat_delays_death_without_clearing_suspicion():
     detector.advance(2.6)
     assert not detector.heard(A, 0.5, 3.0)  # an old heartbeat shortens the silence without ending it
     assert detector.suspects == {A}
-    assert detector.advance(4.4) == Findings()
+    assert detector.advance(4.4) == TimeoutResults()
     assert not detector.heard(A, 0.2, 4.4)
-    assert detector.advance(4.5) == Findings(dead=(A,))
+    assert detector.advance(4.5) == TimeoutResults(dead=(A,))
     assert not detector.heard(B, 5, 5)  # not watched
 
 
@@ -58,8 +58,8 @@ def test_lost_connection_starts_suspicion():
     assert detector.suspect(A, 10)
     assert not detector.suspect(A, 10.1)
     assert not detector.suspect(B, 10)
-    assert detector.advance(11.4) == Findings()
-    assert detector.advance(11.5) == Findings(dead=(A,))
+    assert detector.advance(11.4) == TimeoutResults()
+    assert detector.advance(11.5) == TimeoutResults(dead=(A,))
 
 
 def test_watch_and_unwatch_are_idempotent():
@@ -69,7 +69,7 @@ def test_watch_and_unwatch_are_idempotent():
     assert detector.advance(2.5).suspected == (A,)
     detector.unwatch(A)
     detector.unwatch(B)
-    assert detector.advance(5) == Findings()
+    assert detector.advance(5) == TimeoutResults()
 
 
 def test_invalid_thresholds_are_rejected():
@@ -83,23 +83,23 @@ def test_lagging_node_gets_longer_timeouts():
     detector.watch(A, 0)
     detector.watch(B, 0, lag=1)  # as reported in its heartbeat
     assert detector.patience == 2
-    assert detector.advance(4.9) == Findings(suspected=(A,))
+    assert detector.advance(4.9) == TimeoutResults(suspected=(A,))
     assert detector.heard(A, 4.9, 4.9, lag=3)
-    assert detector.advance(5.0) == Findings(suspected=(B,))
-    assert detector.advance(8.0) == Findings(dead=(B,))
+    assert detector.advance(5.0) == TimeoutResults(suspected=(B,))
+    assert detector.advance(8.0) == TimeoutResults(dead=(B,))
     assert detector.patience == 4
-    assert detector.advance(14.8) == Findings()
+    assert detector.advance(14.8) == TimeoutResults()
     assert detector.suspect(A, 14.8)
-    assert detector.advance(20.7) == Findings()
+    assert detector.advance(20.7) == TimeoutResults()
     assert detector.heard(A, 20.7, 20.7)  # it is no longer lagging
     assert detector.patience == 1
-    assert detector.advance(23.2) == Findings(suspected=(A,))
-    assert detector.advance(24.7) == Findings(dead=(A,))
+    assert detector.advance(23.2) == TimeoutResults(suspected=(A,))
+    assert detector.advance(24.7) == TimeoutResults(dead=(A,))
 
 
 def test_lag_in_an_old_heartbeat_still_extends_timeouts():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     assert not detector.heard(A, 0, 1, lag=2)
-    assert detector.advance(7.4) == Findings()
-    assert detector.advance(7.5) == Findings(suspected=(A,))
+    assert detector.advance(7.4) == TimeoutResults()
+    assert detector.advance(7.5) == TimeoutResults(suspected=(A,))

@@ -6,14 +6,14 @@ import pytest
 from cluster_simulation import Voice
 from heartbeats import beat, peer
 
-from wetware.cluster.core.anti_entropy import BUCKETS, MAX_KNOWN
+from wetware.cluster.core.anti_entropy import BUCKETS, MAX_MEMBERS_PER_MESSAGE
 from wetware.cluster.core.gossip import Gossip
-from wetware.cluster.core.indirect_probes import MAX_ASKED_FOR
+from wetware.cluster.core.indirect_probes import MAX_PROBE_SUBJECTS
 from wetware.cluster.core.messages import (
     MAX_BEATS,
+    BucketMembers,
     Digest,
     Joined,
-    Known,
     Left,
     News,
     Obituary,
@@ -78,7 +78,7 @@ def test_stale_heartbeat_does_not_revive_a_dead_node():
     # A recent heartbeat, or one from a newer epoch, revives the node.
     assert events(made.receive(peer(2), News(((beat(1, 7), 0.5),)), 6.1), Joined)
     made.table.remove(peer(1))
-    made._gone(peer(1), (1, 7), 6.2, None)
+    made._remove_member(peer(1), (1, 7), 6.2, None)
     assert events(made.receive(peer(2), News(((beat(1, 1, epoch=2), 5.0),)), 6.2), Joined)
 
 
@@ -199,7 +199,7 @@ def test_work_caused_by_probe_requests_is_bounded():
     for n in range(1000):
         for about in range(1, 40):
             made.receive(peer(n + 100), Probe(peer(about), (1, 5), peer(n + 100)), 1.1)
-    assert len(made._inquiries) <= MAX_ASKED_FOR * 16
+    assert len(made._indirect_probes) <= MAX_PROBE_SUBJECTS * 16
 
 
 def test_table_and_tombstones_are_bounded():
@@ -217,9 +217,9 @@ def test_table_and_tombstones_are_bounded():
 def test_message_sizes_are_bounded():
     made = core(*range(100, 900))
     out = made.receive(peer(100), Digest((0,) * BUCKETS), 0.1)
-    ((_, known),) = sent(out, Known)
-    assert len(known.members) <= MAX_KNOWN
-    out = made.receive(peer(100), Known(tuple(range(BUCKETS)), ()), 0.2)
+    ((_, known),) = sent(out, BucketMembers)
+    assert len(known.members) <= MAX_MEMBERS_PER_MESSAGE
+    out = made.receive(peer(100), BucketMembers(tuple(range(BUCKETS)), ()), 0.2)
     news = sent(out, News)
     assert sum(len(m.beats) for _, m in news) == 801
     assert all(len(m.beats) <= MAX_BEATS for _, m in news)
@@ -230,9 +230,9 @@ def test_message_sizes_are_bounded():
     [
         Digest(()),
         Digest((1,) * 65),
-        Known((64,), ()),
-        Known((1, 1), ()),
-        Known((), ((peer(9), 1),)),
+        BucketMembers((64,), ()),
+        BucketMembers((1, 1), ()),
+        BucketMembers((), ((peer(9), 1),)),
         Probe(peer(9), (0, 0), ME),
         News(((beat(7, ttl=100), 1e9),)),
         News(((beat(50, 1, epoch=2**64 - 1), 0.0),)),

@@ -13,7 +13,7 @@ from wetware.cluster.core.heartbeat import (
     read_heartbeat,
     sign_heartbeat,
 )
-from wetware.cluster.keys.envelope import Use, seal
+from wetware.cluster.keys.envelope import EnvelopePurpose, seal
 from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import LimitError, LocalError
 from wetware.schema.cluster_capnp import Heartbeat as Wire
@@ -77,10 +77,18 @@ def test_received_ttl_is_clamped():
 
 def test_signature_for_another_use_is_rejected():
     other = NodeKey(bytes(32))
-    for wrong in (signed_as(use=Use("ww.auth", b"\xde\xeb")), signed_as(key=other)[:-64] + signed_as()[-64:]):
+    for wrong in (
+        signed_as(use=EnvelopePurpose("ww.auth", b"\xde\xeb")),
+        signed_as(key=other)[:-64] + signed_as()[-64:],
+    ):
         with pytest.raises(HeartbeatError, match="did not sign"):
             read_heartbeat(wrong).verify()
-    for wrong in (signed_as(use=Use("ww.heartbeat", b"\xde\xea")), b"", b"\x0a", signed_as()[:-1]):
+    for wrong in (
+        signed_as(use=EnvelopePurpose("ww.heartbeat", b"\xde\xea")),
+        b"",
+        b"\x0a",
+        signed_as()[:-1],
+    ):
         with pytest.raises(HeartbeatError):
             read_heartbeat(wrong)
     with pytest.raises(HeartbeatError):

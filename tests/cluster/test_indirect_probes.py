@@ -2,13 +2,13 @@
 
 from heartbeats import peer
 
-from wetware.cluster.core.indirect_probes import MAX_ASKED_FOR, Inquiries
+from wetware.cluster.core.indirect_probes import MAX_PROBE_SUBJECTS, IndirectProbes
 
 A, B, C = peer(1), peer(2), peer(3)
 
 
 def test_suspects_are_probed_again_after_the_interval():
-    inquiries = Inquiries(4)
+    inquiries = IndirectProbes(4)
     assert inquiries.due({A}, 9.0) == []
     inquiries.asked(A, 1.0)
     inquiries.asked(B, 1.5)
@@ -23,7 +23,7 @@ def test_suspects_are_probed_again_after_the_interval():
 
 
 def test_requester_is_notified_once():
-    inquiries = Inquiries(4)
+    inquiries = IndirectProbes(4)
     assert inquiries.wait(A, B, 2.0)
     assert inquiries.wait(A, C, 1.0)
     assert inquiries.answered(B, 0.5) == []
@@ -35,9 +35,9 @@ def test_requester_is_notified_once():
 
 
 def test_pending_requests_are_bounded():
-    inquiries = Inquiries(4)
+    inquiries = IndirectProbes(4)
     took = [inquiries.wait(peer(n), peer(1000 + m), 1.0) for n in range(300) for m in range(6)]
-    assert took.count(True) == len(inquiries) == MAX_ASKED_FOR * 4
+    assert took.count(True) == len(inquiries) == MAX_PROBE_SUBJECTS * 4
     assert inquiries.wait(peer(0), peer(1000), 5.0)  # an existing request can be extended
     inquiries.expire(1.0)
     assert len(inquiries) == 1

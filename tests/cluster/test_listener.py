@@ -12,7 +12,7 @@ from stream_server import stream_server
 from wetware.cluster.core.handshake import CHALLENGE_BYTES, HELLO_BYTES, End, hello
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.net.addresses import Address
-from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, _Caller, dial
+from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, _HandshakeReader, dial
 from wetware.cluster.net.tls import Tls
 from wetware.errors import BrokenError
 
@@ -222,7 +222,7 @@ async def test_challenge_received_early_is_buffered():
     """Some event loops cannot start a transport with reading paused."""
     read = []
     transport = SimpleNamespace(pause_reading=lambda: read.append("paused"), resume_reading=lambda: None)
-    caller = _Caller()
+    caller = _HandshakeReader()
     caller.connection_made(transport)
     caller.get_buffer(-1)[:] = b"c" * CHALLENGE_BYTES
     caller.buffer_updated(CHALLENGE_BYTES)

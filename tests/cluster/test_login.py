@@ -4,7 +4,7 @@ import pytest
 
 from wetware.capnp.wire.framing import frame
 from wetware.cluster.core.login import LOGIN, AccountSigner, Channel, Login, LoginError
-from wetware.cluster.keys.envelope import Use, seal
+from wetware.cluster.keys.envelope import EnvelopePurpose, seal
 from wetware.cluster.keys.identity import NodeKey
 from wetware.errors import ClosedError, LocalError
 from wetware.schema.cluster_capnp import Challenge
@@ -77,7 +77,10 @@ def test_wrong_signer_nonce_or_channel_is_rejected():
     with pytest.raises(LoginError, match="does not match the login challenge"):
         begin(key(4), ACCOUNT).finish(signed, 1.0)
     # a signature for another purpose
-    for use in (Use("ww.heartbeat", LOGIN.payload_type), Use(LOGIN.domain, b"\xde\xea")):
+    for use in (
+        EnvelopePurpose("ww.heartbeat", LOGIN.payload_type),
+        EnvelopePurpose(LOGIN.domain, b"\xde\xea"),
+    ):
         with pytest.raises(LoginError, match="not a signed challenge"):
             begin().finish(seal(ACCOUNT, use, good.challenge), 1.0)
     # no signature

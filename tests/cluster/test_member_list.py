@@ -4,7 +4,7 @@ import random
 
 from heartbeats import beat, peer
 
-from wetware.cluster.core.anti_entropy import Parts
+from wetware.cluster.core.anti_entropy import MemberBuckets
 from wetware.cluster.core.member_list import MemberList
 from wetware.cluster.core.messages import Obituary
 from wetware.cluster.core.settings import Settings
@@ -24,7 +24,7 @@ def agrees(made):
     members = {record.beat.peer for record in made.table}
     others = members - {ME}
     assert set(made.ring.peers) == members
-    parts = Parts()
+    parts = MemberBuckets()
     for record in made.table:
         if record.beat.peer != ME:  # the caller maintains the node's own record
             parts.put(record.beat.peer, record.beat.epoch)

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from cluster_of_nodes import CAP, PATIENT, Place, all_see_all, until
 
-from wetware.cluster.core.datagrams import HEAD_BYTES, Datagrams
+from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.messages import Joined, Left, News, Recovered, Suspected, Updated
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
@@ -18,7 +18,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.discovery import MULTICAST, Discovery, multicast_socket
 from wetware.cluster.net.gossip_codec import KeyVoice, read_gossip, write_gossip
-from wetware.cluster.net.membership import _pieces
+from wetware.cluster.net.membership import _encode_packets
 from wetware.errors import LocalError
 
 RING = KeyRing([ClusterKey(b"k" * 32)])
@@ -316,8 +316,8 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     core = Gossip(me, voice, 1, chance, 0.0)
     for beat, _ in beats:
         core.table.upsert(beat, 0.0)
-    pieces = _pieces(me, News(tuple(beats), tuple(deaths), spread=True))
-    assert max(map(len, pieces)) <= 1200 - HEAD_BYTES
+    pieces = _encode_packets(me, News(tuple(beats), tuple(deaths), spread=True))
+    assert max(map(len, pieces)) <= 1200 - HEADER_BYTES
     assert len(pieces) < 35
     messages = [read_gossip(piece, Gossip(me, voice, 1, chance, 0.0)).message for piece in pieces]
     # The sender's own heartbeat is left out.
@@ -325,11 +325,11 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     known = [read_gossip(piece, core).message for piece in pieces]
     assert [death for message in known for death in message.obituaries] == deaths
     assert all(message.spread for message in messages)
-    assert _pieces(me, News()) == []
+    assert _encode_packets(me, News()) == []
     large = KeyVoice(key, server=1, host="h", meta=[f"{at}={'x' * 200}" for at in range(8)]).beat(
         1, 1, 10_000
     )
-    assert len(_pieces(me, News(((large, 0.0),) * 3))) == 3
+    assert len(_encode_packets(me, News(((large, 0.0),) * 3))) == 3
 
 
 async def test_idle_node_is_not_woken_by_datagrams(place):
@@ -338,14 +338,14 @@ async def test_idle_node_is_not_woken_by_datagrams(place):
     other = await place.start(**alone(peers=[one.address]))
     await all_see_all([one, other])
     membership = one.membership
-    await until(lambda: not membership.is_lively and not membership._udp._listens)
+    await until(lambda: not membership.is_low_latency and not membership._udp._is_listening)
     before = membership.record(other.me).beat.seq
     await until(lambda: membership.record(other.me).beat.seq > before + 2)
-    assert not membership._udp._listens
+    assert not membership._udp._is_listening
     membership.connection_lost(other.me)
-    assert membership._udp._listens
+    assert membership._udp._is_listening
     await until(lambda: not membership.core.detector.suspects)
-    await until(lambda: not membership._udp._listens)
+    await until(lambda: not membership._udp._is_listening)
     third = await place.start(**alone(peers=[one.address]))
     await all_see_all([one, other, third])
 

@@ -49,15 +49,15 @@ async def test_simultaneous_dials_both_succeed(place):
 
 async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkeypatch):
     """One node dials twice, and the other node uses the connection that arrived second."""
-    monkeypatch.setattr(peers, "LATE", 0.0)
+    monkeypatch.setattr(peers, "REDUNDANT_CONNECTION_SECONDS", 0.0)
     one, other = await place.several(2)
-    late, unused = await one.peers._to(other.me, other.address)
+    late, unused = await one.peers._dial_and_log_in(other.me, other.address)
     await until(lambda: connections(other))
     mine = await session(other, one)
-    one.peers._late(late, unused)
+    one.peers._discard_late_session(late, unused)
     del unused
-    another, unused = await one.peers._to(other.me, other.address)
-    one.peers._late(another, unused)
+    another, unused = await one.peers._dial_and_log_in(other.me, other.address)
+    one.peers._discard_late_session(another, unused)
     del unused
     await until(lambda: another.is_closed)
     assert not late.is_closed

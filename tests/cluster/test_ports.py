@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from wetware.cluster.net.addresses import Address, is_loopback
-from wetware.cluster.net.endpoint import bind_pair, reachable_hosts, resolved
+from wetware.cluster.net.endpoint import bind_pair, reachable_hosts, resolve_address
 from wetware.errors import LocalError
 
 
@@ -47,13 +47,13 @@ async def test_unbindable_address_is_reported():
 
 
 async def test_name_resolves_to_a_numeric_address():
-    assert await resolved(Address("10.0.0.1", 5)) == Address("10.0.0.1", 5)
-    found = await resolved(Address("localhost", 5))
+    assert await resolve_address(Address("10.0.0.1", 5)) == Address("10.0.0.1", 5)
+    found = await resolve_address(Address("localhost", 5))
     assert found.port == 5
     assert is_loopback(found.host)
     assert found.is_numeric
     with pytest.raises(LocalError, match=r"cannot resolve no-such-name\.invalid"):
-        await resolved(Address("no-such-name.invalid", 5))
+        await resolve_address(Address("no-such-name.invalid", 5))
 
 
 def test_wildcard_expands_to_reachable_addresses():
@@ -69,15 +69,16 @@ def test_wildcard_expands_to_reachable_addresses():
 
 
 def test_loopback_is_advertised_when_there_is_no_other_address(monkeypatch):
-    monkeypatch.setattr("wetware.cluster.net.endpoint._of_interfaces", lambda family: ["127.0.0.1"])
-    monkeypatch.setattr("wetware.cluster.net.endpoint._ELSEWHERE", ())
+    monkeypatch.setattr("wetware.cluster.net.endpoint._interface_addresses", lambda family: ["127.0.0.1"])
+    monkeypatch.setattr("wetware.cluster.net.endpoint._ROUTE_PROBE_HOSTS", ())
     assert reachable_hosts("0.0.0.0") == ["127.0.0.1"]
     assert reachable_hosts("0.0.0.0", ["127.0.0.1", "name.invalid"]) == ["127.0.0.1"]
 
 
 def test_at_most_eight_addresses_are_advertised(monkeypatch):
     monkeypatch.setattr(
-        "wetware.cluster.net.endpoint._of_interfaces", lambda family: [f"10.0.0.{n}" for n in range(50)] * 2
+        "wetware.cluster.net.endpoint._interface_addresses",
+        lambda family: [f"10.0.0.{n}" for n in range(50)] * 2,
     )
-    monkeypatch.setattr("wetware.cluster.net.endpoint._ELSEWHERE", ())
+    monkeypatch.setattr("wetware.cluster.net.endpoint._ROUTE_PROBE_HOSTS", ())
     assert reachable_hosts("0.0.0.0") == [f"10.0.0.{n}" for n in range(8)]

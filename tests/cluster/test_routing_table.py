@@ -3,24 +3,24 @@
 import pytest
 from heartbeats import beat, peer
 
-from wetware.cluster.core.routing_table import Table, TableFullError, Upserted
+from wetware.cluster.core.routing_table import Table, TableFullError, UpsertOutcome
 from wetware.errors import LimitError
 
 
 @pytest.mark.parametrize(
     ("old", "new", "outcome"),
     [
-        ((5, 5), (5, 6), Upserted.RENEWED),
-        ((5, 5), (5, 5), Upserted.DUPLICATE),
-        ((5, 5), (5, 4), Upserted.STALE),
-        ((5, 5), (6, 1), Upserted.RESTARTED),
-        ((5, 5), (4, 9), Upserted.STALE),
-        ((5, 5), (6, 0), Upserted.RESTARTED),
+        ((5, 5), (5, 6), UpsertOutcome.RENEWED),
+        ((5, 5), (5, 5), UpsertOutcome.DUPLICATE),
+        ((5, 5), (5, 4), UpsertOutcome.STALE),
+        ((5, 5), (6, 1), UpsertOutcome.RESTARTED),
+        ((5, 5), (4, 9), UpsertOutcome.STALE),
+        ((5, 5), (6, 0), UpsertOutcome.RESTARTED),
     ],
 )
 def test_upsert_keeps_the_newest_version(old, new, outcome):
     table = Table()
-    assert table.upsert(beat(1, old[1], epoch=old[0]), 0) is Upserted.ADDED
+    assert table.upsert(beat(1, old[1], epoch=old[0]), 0) is UpsertOutcome.ADDED
     assert table.upsert(beat(1, new[1], epoch=new[0]), 1) is outcome
     assert table.get(peer(1)).beat.version == (new if outcome.is_news else old)
 
@@ -29,14 +29,14 @@ def test_newer_epoch_replaces_the_record_immediately():
     """The Go implementation rejects a rebooted host with the same key until its old record expires."""
     table = Table()
     table.upsert(beat(1, 10**18, epoch=1, server=7), 0)
-    assert table.upsert(beat(1, 1, epoch=2, server=8), 0.1) is Upserted.RESTARTED
+    assert table.upsert(beat(1, 1, epoch=2, server=8), 0.1) is UpsertOutcome.RESTARTED
     assert table.get(peer(1)).beat.server == 8
 
 
 def test_changed_metadata_updates_the_index():
     table = Table()
     table.upsert(beat(1, 1, meta=["a=1"]), 0)
-    assert table.upsert(beat(1, 2, meta=["a=2"]), 0) is Upserted.CHANGED
+    assert table.upsert(beat(1, 2, meta=["a=2"]), 0) is UpsertOutcome.CHANGED
     assert [key for key, _ in table.snapshot().entries("meta")] == ["a=2"]
 
 
@@ -70,11 +70,11 @@ def test_shorter_ttl_takes_effect_immediately():
 
 def test_deadline_counts_from_when_the_heartbeat_was_heard():
     table = Table()
-    assert table.upsert(beat(1, ttl=10_000), 100, heard=95) is Upserted.ADDED
+    assert table.upsert(beat(1, ttl=10_000), 100, heard=95) is UpsertOutcome.ADDED
     assert table.get(peer(1)).deadline == 105
-    assert table.upsert(beat(2, ttl=1000), 100, heard=95) is Upserted.EXPIRED
+    assert table.upsert(beat(2, ttl=1000), 100, heard=95) is UpsertOutcome.EXPIRED
     assert peer(2) not in table
-    assert table.upsert(beat(3, ttl=1000), 100, heard=200) is Upserted.ADDED
+    assert table.upsert(beat(3, ttl=1000), 100, heard=200) is UpsertOutcome.ADDED
     assert table.get(peer(3)).heard == 100  # future times are clamped to now
 
 
@@ -98,7 +98,7 @@ def test_full_table_rejects_new_records():
     assert (caught.value.limit, caught.value.used, caught.value.allowed) == ("max_records", 3, 2)
     assert table.upsert(beat(1, 2), 0).is_news
     table.remove(peer(2))
-    assert table.upsert(beat(3), 0) is Upserted.ADDED
+    assert table.upsert(beat(3), 0) is UpsertOutcome.ADDED
 
 
 def test_expiry_queue_stays_bounded_under_churn():

@@ -155,7 +155,7 @@ def test_path_is_independent_of_tmpdir_and_has_a_fallback(monkeypatch, tmp_path)
     assert not runtime_path({}).is_relative_to(tmp_path)
     places = [tmp_path / "open", tmp_path / "usable"]
     places[0].mkdir(mode=0o755)
-    monkeypatch.setattr("wetware.cluster.net.runtime_directory._places", lambda: places)
+    monkeypatch.setattr("wetware.cluster.net.runtime_directory._candidate_paths", lambda: places)
     assert RuntimeDirectory().path == places[1]
 
 

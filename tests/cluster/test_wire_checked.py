@@ -7,7 +7,7 @@ from listeners import key
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import Heartbeat
 from wetware.cluster.core.messages import News
-from wetware.cluster.net.gossip_codec import Checked, KeyVoice, read_gossip, write_gossip
+from wetware.cluster.net.gossip_codec import KeyVoice, VerifiedHeartbeatCache, read_gossip, write_gossip
 
 ME, OTHER, THIRD = key(1), key(2), key(3)
 
@@ -21,7 +21,7 @@ def said(beat, *, spread=True):
 
 
 def test_repeated_heartbeat_is_verified_once(monkeypatch):
-    made, checked, verified = core(), Checked(), []
+    made, checked, verified = core(), VerifiedHeartbeatCache(), []
     verify = type(OTHER.peer).verify_raw
     monkeypatch.setattr(
         "wetware.cluster.keys.identity.PeerId.verify_raw",
@@ -37,7 +37,7 @@ def test_repeated_heartbeat_is_verified_once(monkeypatch):
 
 
 def test_modified_heartbeat_is_verified_again():
-    made, checked = core(), Checked()
+    made, checked = core(), VerifiedHeartbeatCache()
     beat = KeyVoice(OTHER, server=2, host="h").beat(5, 1, 10_000)
     read_gossip(said(beat), made, checked)
     for at in (0, 20, 60, len(beat.signed) - 1):
@@ -50,7 +50,7 @@ def test_modified_heartbeat_is_verified_again():
 
 
 def test_cache_evicts_the_oldest_entries():
-    checked = Checked(most=3)
+    checked = VerifiedHeartbeatCache(most=3)
     voice = KeyVoice(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(6)]
     for beat in beats:
@@ -60,7 +60,7 @@ def test_cache_evicts_the_oldest_entries():
 
 def test_cache_size_follows_the_cluster_size():
     """Regression test: a node in a cluster of three grew for an hour, until it held 4096 heartbeats."""
-    checked = Checked()
+    checked = VerifiedHeartbeatCache()
     voice = KeyVoice(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(200)]
     for beat in beats:

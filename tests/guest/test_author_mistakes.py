@@ -249,7 +249,10 @@ def test_unrelated_failure_gets_no_grant_hint(wat_program):
 def test_grant_to_a_program_without_io_imports_is_refused(wat_program):
     done = ww("run", "--grant", "executor", wat_program("exit_0"))
     assert done.returncode != 0
-    assert "this program has no way to use capabilities: it imports no reading and writing" in done.stderr
+    assert (
+        "this program has no way to use capabilities: it imports no functions for reading and writing"
+        in done.stderr
+    )
 
 
 # --- 6: files ---

@@ -24,7 +24,7 @@ async def node():
 
 async def begun(node):
     """Wait until all pre-started interpreters are ready, and return them."""
-    waiting = node._parts[2]._ahead._begun
+    waiting = node._parts[2]._ahead._prestarted
     async with asyncio.timeout(CAP):
         while not waiting or any(fiber.state != "waiting" for fiber in waiting):  # noqa: ASYNC110 - threads
             await asyncio.sleep(0.001)
@@ -33,7 +33,7 @@ async def begun(node):
 
 async def begun_or_none(node):
     """Wait until no interpreter is still starting."""
-    while any(fiber.state != "waiting" for fiber in node._parts[2]._ahead._begun):  # noqa: ASYNC110 - threads
+    while any(fiber.state != "waiting" for fiber in node._parts[2]._ahead._prestarted):  # noqa: ASYNC110 - threads
         await asyncio.sleep(0.001)
 
 
@@ -160,6 +160,6 @@ async def test_idle_prestarted_interpreters_are_stopped(node, monkeypatch):
     for _ in range(3):
         await node.run("pass")
     async with asyncio.timeout(CAP):
-        while node._parts[2]._ahead._begun:  # noqa: ASYNC110 - threads
+        while node._parts[2]._ahead._prestarted:  # noqa: ASYNC110 - threads
             await asyncio.sleep(0.001)
     assert (await node.run("1")).value == 1

@@ -77,7 +77,7 @@ async def test_attached_process_is_not_retained():
 
 
 async def test_retained_processes_are_bounded(monkeypatch):
-    monkeypatch.setattr(guests, "REMEMBERED", 3)
+    monkeypatch.setattr(guests, "MAX_EXITED_PER_ACCOUNT", 3)
     async with Cluster() as cluster:
         node = (await cluster.client()).node
         living = await node.spawn(SLEEP, detached=True)

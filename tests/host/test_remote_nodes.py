@@ -44,7 +44,7 @@ class World:
 
     def links(self):
         """Return the number of link halves on each node."""
-        return [len(node.guests.remote_nodes.links._kept) for node in self.nodes]
+        return [len(node.guests.remote_nodes.links._local_halves) for node in self.nodes]
 
     def cut(self, one, two):
         """Break every connection between two nodes."""
@@ -319,7 +319,7 @@ async def test_only_the_deciding_node_may_order_links(world):
     end = (await to_the_first.process(reference=references[decides])).end
     with pytest.raises(RemoteError, match="this node coordinates"):
         await end.link(id=1, pid=2, witness=_Witness())
-    with pytest.raises(RemoteError, match="other node that decides"):
+    with pytest.raises(RemoteError, match="the calling node coordinates"):
         await to_the_other.decide(reference=references[follows], linked=True, id=1, pid=2, end=end)
     assert world.links() == [0, 0, 0]
 

@@ -63,7 +63,7 @@ class World:
             all(process.entry.live for process in processes.values())
             and halves == {(b, b_id, a, a_id) for a, a_id, b, b_id in halves}
             and all(
-                {(entry, name) for name, kept in links._kept.items() for entry in kept}
+                {(entry, name) for name, kept in links._local_halves.items() for entry in kept}
                 == {(entry, name) for entry in links._executor.table for name in entry.foreign or ()}
                 for links in self.all_links
             )
@@ -102,4 +102,4 @@ async def test_link_halves_agree_after_random_histories(seed):
             process.kill()
         await until(lambda: not world.halves()[1])
         assert world.agree()
-        assert all(not links._kept for links in world.all_links)
+        assert all(not links._local_halves for links in world.all_links)

@@ -107,7 +107,7 @@ async def test_capability_of_an_ended_program_does_not_resume(two):
     held = one.kept["other"]._as(CapStore)
     two.cut()
     await other.vat.close()
-    with pytest.raises(DisconnectedError, match="the program that offered this has ended"):
+    with pytest.raises(DisconnectedError, match="the program that offered this capability has ended"):
         await again(lambda: held.set(id="x", cap=None), but="has ended")
 
 

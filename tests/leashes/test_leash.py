@@ -13,7 +13,7 @@ from wetware import Http, Node, exported, leash
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError, WetwareError
 from wetware.leashes.approvals.local import questions_here
-from wetware.leashes.calls import LeashedCall, cut
+from wetware.leashes.calls import LeashedCall, sanitize
 from wetware.schema.core_capnp import Executor
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester_Server
@@ -35,34 +35,34 @@ class Shop:
 
 
 def test_secrets_are_redacted_and_large_values_truncated():
-    assert cut({"password": "x", "api-key": "x", "name": "ada", "n": 1}) == {
+    assert sanitize({"password": "x", "api-key": "x", "name": "ada", "n": 1}) == {
         "password": "…",
         "api-key": "…",
         "name": "ada",
         "n": 1,
     }
     headers = [{"key": "Authorization", "value": "Bearer x"}, {"key": "Accept", "value": "*"}]
-    assert cut({"headers": headers}) == {
+    assert sanitize({"headers": headers}) == {
         "headers": [{"key": "Authorization", "value": "…"}, {"key": "Accept", "value": "*"}]
     }
-    assert cut("x" * 1000).endswith("… (1000 characters)")
-    assert len(cut(list(range(1000)))) == 21
+    assert sanitize("x" * 1000).endswith("… (1000 characters)")
+    assert len(sanitize(list(range(1000)))) == 21
     nested = []
     for _ in range(10_000):
         nested = [nested]
-    assert "…" in repr(cut(nested))
+    assert "…" in repr(sanitize(nested))
 
 
 def test_invalid_rules_are_rejected_at_creation():
     for wrong, message in (
-        ({"only": ["mail"]}, "no method 'mail'; there are: email, find"),
+        ({"only": ["mail"]}, "no method 'mail'; its methods are: email, find"),
         ({"most": {"mail": 1}}, "no method 'mail'"),
         ({"most": -1}, "0 or more"),
         ({"until": "soon"}, "until"),
     ):
         with pytest.raises(LocalError, match=message):
             leash(Shop, **wrong)
-    with pytest.raises(LocalError, match="no method 'fetch'; there are: get, narrowed, post, request"):
+    with pytest.raises(LocalError, match="no method 'fetch'; its methods are: get, narrowed, post, request"):
         leash(Http("example.org"), only=["fetch"])
     with pytest.raises(LocalError, match="interface is unknown"):
         leash(Client(None))
@@ -104,7 +104,7 @@ async def test_dry_run_makes_no_calls():
     assert (await call(held.client, "email", "ada"))[0] == "PermissionError"
     http = leash(Http("site.test=127.0.0.1:9"), record=calls.append, dry_run=True)
     assert (await http.client.get(url="http://site.test/")).response.status == 204
-    with pytest.raises(WetwareError, match="narrowed was not done: this is a dry run"):
+    with pytest.raises(WetwareError, match="narrowed was skipped: this is a dry run"):
         await http.client.narrowed(hosts=[], methods=[])
     assert not shop.sent
     assert [each.done for each in calls] == [False] * 4
@@ -121,7 +121,7 @@ async def test_function_approves_or_denies_calls():
     assert await call(held.client, "find", "tea") == "tea"
     assert await call(held.client, "email", "ada") == 1
     for to, why in (("eve", ": ask Bob first"), ("bob", "")):
-        refused = f"the function that decides did not permit it{why}"
+        refused = f"the approval callback did not permit it{why}"
         assert await call(held.client, "email", to) == ("PermissionError", refused)
     assert [each.done for each in calls] == [True, True, False, False]
     held = leash(shop, ask=lambda call: 1 / 0)
@@ -290,7 +290,7 @@ async def test_executor_can_be_leashed():
 
 async def test_leashed_function_is_recorded_by_name():
     calls = []
-    held = leash(cut, record=calls.append)
+    held = leash(sanitize, record=calls.append)
     assert await call(held.client, "", "x") == "x"
     assert [str(each) for each in calls] == ["cut('x') -> 'x'"]
 

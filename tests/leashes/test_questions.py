@@ -22,7 +22,7 @@ from wetware.leashes.approvals.open_questions import (
 )
 from wetware.leashes.approvals.question import Question
 from wetware.leashes.approvals.server import QuestionsServer, RemoteQuestions
-from wetware.leashes.approvals.sources import AskedOf, Several
+from wetware.leashes.approvals.sources import AddresseeFilter, Several
 from wetware.schema.questions_capnp import Questions
 
 
@@ -111,7 +111,7 @@ async def test_open_requests_are_bounded(questions):
 
 async def test_only_the_addressee_can_answer(questions):
     waiting, other = await asked(questions, "refund?"), await asked(questions, "raise?", to="bob")
-    ada, bob = (AskedOf(questions, name.__eq__) for name in ("ada", "bob"))
+    ada, bob = (AddresseeFilter(questions, name.__eq__) for name in ("ada", "bob"))
     (question,) = await ada.list()
     assert question.what == "refund?"
     assert not await bob.answer(question.id, True)

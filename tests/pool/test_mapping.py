@@ -7,7 +7,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Node
 from wetware.errors import LocalError
-from wetware.pool.mapping import each_of
+from wetware.pool.mapping import map_concurrently
 
 pytestmark = PYTHON_GUESTS
 
@@ -55,7 +55,7 @@ class Work:
 
 async def test_slow_reader_applies_backpressure():
     work = Work()
-    results = each_of(range(1000), work, at_once=3, ordered=False)
+    results = map_concurrently(range(1000), work, at_once=3, ordered=False)
     first = asyncio.ensure_future(anext(results))
     await work.begun(3)
     work.ends[1].set_result("one")
@@ -70,7 +70,7 @@ async def test_slow_reader_applies_backpressure():
 
 async def test_ordered_map_yields_in_input_order():
     work = Work()
-    results = each_of("ab", work, at_once=9, ordered=True)
+    results = map_concurrently("ab", work, at_once=9, ordered=True)
     first = asyncio.ensure_future(anext(results))
     await work.begun(2)
     work.ends["b"].set_result(2)
@@ -92,12 +92,12 @@ async def test_failure_cancels_pending_runs():
         await asyncio.sleep(0)
         raise ValueError("no more")
 
-    results = each_of(items(), work, at_once=9, ordered=False)
+    results = map_concurrently(items(), work, at_once=9, ordered=False)
     with pytest.raises(ValueError, match="no more"):
         await anext(results)
     assert sorted(work.cancelled) == [1, 2]
     work = Work()
-    results = each_of([1, 2], work, at_once=9, ordered=False)
+    results = map_concurrently([1, 2], work, at_once=9, ordered=False)
     first = asyncio.ensure_future(anext(results))
     await work.begun(2)
     work.ends[2].set_exception(ValueError("failed"))

@@ -24,8 +24,8 @@ async def waiting(node):
     ahead = node._parts[2]._ahead
     while ahead.ready < COUNT:  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.001)
-    assert len(ahead._begun) == COUNT
-    return list(ahead._begun)
+    assert len(ahead._prestarted) == COUNT
+    return list(ahead._prestarted)
 
 
 async def test_standby_pool_fills_after_the_first_run(ready):

@@ -60,7 +60,7 @@ def test_holder_that_sends_corrupt_chunks_is_dropped_and_its_chunks_reassigned()
     download.arrived(good)
     download.lied(bad, "sent other bytes")
     assert download.next("liar", 0.0) is None
-    assert download.story() == {"liar": "sent other bytes"}
+    assert download.drop_reasons() == {"liar": "sent other bytes"}
     left = [download.next("honest", 0.0).first for _ in range(3)]
     assert sorted(left) == [1, 2, 3]  # chunks that it sent earlier are kept
 
@@ -69,10 +69,10 @@ def test_repeatedly_failing_holder_is_given_up():
     download = Download([SIZE] * 2, bytes(2))
     download.offer("a", None)
     for _ in range(MAX_CONSECUTIVE_FAILURES):
-        assert not download.hopeless
+        assert not download.is_stalled
         download.failed(download.next("a", 0.0), "broke")
-    assert download.hopeless
-    assert download.story() == {"a": "broke"}
+    assert download.is_stalled
+    assert download.drop_reasons() == {"a": "broke"}
 
 
 def test_slow_request_is_hedged_once():

@@ -315,9 +315,9 @@ async def test_sender_and_receiver_handles_are_restricted(place):
     for refused in (sender.receive(), sender.close(), receiver.send("x"), receiver.close(), closer.send("x")):
         with pytest.raises(RemoteError, match="does not implement the interface"):
             await refused
-    with pytest.raises(RemoteError, match="no right to receive"):
+    with pytest.raises(RemoteError, match="not allowed to receive"):
         await select(sender)
-    with pytest.raises(RemoteError, match="no right to send"):
+    with pytest.raises(RemoteError, match="not allowed to send"):
         await select((receiver, "x"))
     both = there.send_closer()
     await both.send("b")
@@ -443,7 +443,7 @@ async def test_select_across_nodes_can_only_receive(place):
     got = [(await select(*ends)).value for _ in range(100)]
     for name in "ab":
         assert [value for value in got if value[0] == name] == [f"{name}{number}" for number in range(50)]
-    with pytest.raises(LocalError, match="across nodes can only receive"):
+    with pytest.raises(LocalError, match="cannot send or poll in a select across nodes"):
         await select(ends[0], (ends[1], "x"))
     waits = asyncio.ensure_future(select(*ends))
     await turns()

@@ -368,7 +368,7 @@ async def test_certificates_load_lazily_off_the_loop_thread(tmp_path, monkeypatc
         readers.append(threading.current_thread())
         return trusts
 
-    monkeypatch.setattr(connections, "_trusted", read_certificates)
+    monkeypatch.setattr(connections, "_default_tls_context", read_certificates)
     async with WebServer({"/": "plain"}) as plain, WebServer({"/": "secure"}, tls=serves) as secure:
         made = Http(f"plain.test={plain.at}", f"site.test={secure.at}")
         await made.get(url="http://plain.test/", context=None)

@@ -6,9 +6,15 @@ import pytest
 
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.http.capability import Http
-from wetware.services.http.core.requests import Request, Secrets, checked_methods, redirected, sent_headers
+from wetware.services.http.core.requests import (
+    Request,
+    Secrets,
+    checked_methods,
+    outgoing_headers,
+    redirect_request,
+)
 from wetware.services.http.core.unpacking import CHUNK_BYTES, Gunzip
-from wetware.services.http.core.urls import joined, parse_url
+from wetware.services.http.core.urls import parse_url, resolve_location
 from wetware.services.outbound.core.destinations import Destination, NotPermittedError
 
 
@@ -56,17 +62,17 @@ def test_invalid_url_is_rejected(text):
 
 def test_relative_location_is_resolved():
     base = parse_url("https://example.org/a/b?c")
-    assert str(joined(base, "d")) == "https://example.org/a/d"
-    assert str(joined(base, "/d?e#f")) == "https://example.org/d?e"
-    assert str(joined(base, "//other.org/")) == "https://other.org/"
+    assert str(resolve_location(base, "d")) == "https://example.org/a/d"
+    assert str(resolve_location(base, "/d?e#f")) == "https://example.org/d?e"
+    assert str(resolve_location(base, "//other.org/")) == "https://other.org/"
     with pytest.raises(LocalError):
-        joined(base, "javascript:alert(1)")
+        resolve_location(base, "javascript:alert(1)")
 
 
 # --- headers ---
 def test_connection_headers_are_replaced():
     given = (("Host", "other.org"), ("Connection", "close"), ("Transfer-Encoding", "x"), ("X-One", "1"))
-    headers, unpacks = sent_headers(request(headers=given), ())
+    headers, unpacks = outgoing_headers(request(headers=given), ())
     assert headers == (
         ("Host", "example.org"),
         ("X-One", "1"),
@@ -78,7 +84,7 @@ def test_connection_headers_are_replaced():
 
 def test_content_length_follows_the_body():
     def length(asked):
-        headers = dict(sent_headers(asked, ())[0])
+        headers = dict(outgoing_headers(asked, ())[0])
         return headers.get("Content-Length"), headers.get("Transfer-Encoding")
 
     wrong = (("Content-Length", "9"),)
@@ -90,10 +96,10 @@ def test_content_length_follows_the_body():
 
 
 def test_explicit_accept_encoding_disables_decompression():
-    headers, unpacks = sent_headers(request(headers=(("accept-encoding", "br"),)), ())
+    headers, unpacks = outgoing_headers(request(headers=(("accept-encoding", "br"),)), ())
     assert ("accept-encoding", "br") in headers
     assert not unpacks
-    assert not sent_headers(request(headers=(("Range", "bytes=0-1"),)), ())[1]
+    assert not outgoing_headers(request(headers=(("Range", "bytes=0-1"),)), ())[1]
 
 
 @pytest.mark.parametrize(
@@ -102,13 +108,13 @@ def test_explicit_accept_encoding_disables_decompression():
 )
 def test_invalid_headers_are_rejected(pair):
     with pytest.raises(LocalError):
-        sent_headers(request(headers=(pair,)), ())
+        outgoing_headers(request(headers=(pair,)), ())
 
 
 def test_header_count_and_size_are_limited():
     for headers in ((("A", "b"),) * 129, (("A", "b" * 70_000),)):
         with pytest.raises(LimitError):
-            sent_headers(request(headers=headers), ())
+            outgoing_headers(request(headers=headers), ())
 
 
 def test_methods_are_normalized_and_unsafe_ones_refused():
@@ -134,7 +140,9 @@ def test_secrets_are_sent_only_to_their_origin():
     assert of("http://api.example.org/", named) == (("Authorization", "Bearer s"),)
     with pytest.raises(NotPermittedError, match="must use https"):
         of("http://site.test/")
-    headers, _ = sent_headers(request(headers=(("authorization", "mine"),)), (("Authorization", "Bearer s"),))
+    headers, _ = outgoing_headers(
+        request(headers=(("authorization", "mine"),)), (("Authorization", "Bearer s"),)
+    )
     assert [value for name, value in headers if name.lower() == "authorization"] == ["Bearer s"]
     assert "Bearer" not in repr(secrets)
 
@@ -170,7 +178,7 @@ def test_secret_for_an_ungranted_host_is_rejected(granted, secret, meets):
 )
 def test_redirect_status_determines_method_and_body(method, status, becomes, keeps):
     asked = request(method, headers=(("Content-Type", "text/plain"), ("X", "y")), body=b"body")
-    following = redirected(asked, status, "/b")
+    following = redirect_request(asked, status, "/b")
     assert (following.method, str(following.url)) == (becomes, "http://example.org/b")
     assert following.body == (b"body" if keeps else b"")
     assert (("Content-Type", "text/plain") in following.headers) == keeps
@@ -179,19 +187,19 @@ def test_redirect_status_determines_method_and_body(method, status, becomes, kee
 
 def test_unfollowable_responses_are_not_redirected():
     asked = request("POST", streamed=True)
-    assert redirected(asked, 200, "/b") is None
-    assert redirected(asked, 304, "/b") is None
-    assert redirected(asked, 301, None) is None
-    assert redirected(asked, 307, "/b") is None  # its streamed body cannot be resent
-    assert redirected(asked, 302, "/b").streamed is False
+    assert redirect_request(asked, 200, "/b") is None
+    assert redirect_request(asked, 304, "/b") is None
+    assert redirect_request(asked, 301, None) is None
+    assert redirect_request(asked, 307, "/b") is None  # its streamed body cannot be resent
+    assert redirect_request(asked, 302, "/b").streamed is False
 
 
 def test_cross_origin_redirect_drops_credentials():
     told = (("Authorization", "a"), ("Cookie", "b"), ("X", "y"))
     asked = request(url="https://example.org/", headers=told)
-    assert redirected(asked, 302, "/b").headers == told
+    assert redirect_request(asked, 302, "/b").headers == told
     for location in ("http://example.org/", "https://example.org:444/", "//www.example.org/"):
-        assert redirected(asked, 302, location).headers == (("X", "y"),)
+        assert redirect_request(asked, 302, location).headers == (("X", "y"),)
 
 
 # --- compressed bodies ---

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 import pytest
 
 from wetware.errors import BrokenError, LocalError, RemoteError
-from wetware.services.outbound.core.addresses import parse_literal, why_special
+from wetware.services.outbound.core.addresses import parse_literal, special_range_of
 from wetware.services.outbound.core.destinations import AllowList, Destination, NotPermittedError
 from wetware.services.outbound.core.hosts import normal_host
 from wetware.services.outbound.dialer import Dialer
@@ -35,20 +35,20 @@ def allow(*entries, ports=(80, 443)):
     ],
 )
 def test_special_addresses_are_recognized(address):
-    assert why_special(ip_address(address))
+    assert special_range_of(ip_address(address))
 
 
 @pytest.mark.parametrize("address", [PUBLIC, PUBLIC6, "1.1.1.1", "172.32.0.1", "100.128.0.1", "2001:4860::8"])
 def test_public_addresses_are_not_special(address):
-    assert why_special(ip_address(address)) == ""
+    assert special_range_of(ip_address(address)) == ""
 
 
 @pytest.mark.parametrize("prefix", ["::ffff:", "64:ff9b::"])
 def test_embedded_ipv4_address_is_checked(prefix):
-    assert why_special(ip_address(f"{prefix}127.0.0.1")) == "loopback"
-    assert why_special(ip_address(f"{prefix}169.254.169.254")) == "link-local"
-    assert why_special(ip_address(f"{prefix}{PUBLIC}")) == ""
-    assert why_special(ip_address("::127.0.0.1"))  # the deprecated IPv4-compatible form
+    assert special_range_of(ip_address(f"{prefix}127.0.0.1")) == "loopback"
+    assert special_range_of(ip_address(f"{prefix}169.254.169.254")) == "link-local"
+    assert special_range_of(ip_address(f"{prefix}{PUBLIC}")) == ""
+    assert special_range_of(ip_address("::127.0.0.1"))  # the deprecated IPv4-compatible form
 
 
 # --- names ---

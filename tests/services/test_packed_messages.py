@@ -4,13 +4,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.services.pubsub.packed_messages import RowError, cut, joined
+from wetware.services.pubsub.packed_messages import PackedBatchError, pack_messages, unpack_messages
 
 
 @given(st.lists(st.binary(max_size=40), max_size=30))
 def test_joined_messages_split_back(messages):
-    sizes, contents = joined(messages)
-    assert cut(sizes, contents, 30) == tuple(messages)
+    sizes, contents = pack_messages(messages)
+    assert unpack_messages(sizes, contents, 30) == tuple(messages)
 
 
 @pytest.mark.parametrize(
@@ -18,5 +18,5 @@ def test_joined_messages_split_back(messages):
     [([1], b""), ([], b"a"), ([2, 2], b"abc"), ([1, 1, 1, 0], b"abc"), ([2**32 - 1], b"a")],
 )
 def test_inconsistent_sizes_are_rejected(sizes, contents):
-    with pytest.raises(RowError, match="were received"):
-        cut(sizes, contents, 3)
+    with pytest.raises(PackedBatchError, match="were received"):
+        unpack_messages(sizes, contents, 3)

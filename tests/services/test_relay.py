@@ -13,7 +13,7 @@ from wetware.errors import RemoteError
 from wetware.schema.relay_capnp import Relay_Receiver
 from wetware.services.pubsub import capabilities, outbox
 from wetware.services.pubsub.core.topics import Batch
-from wetware.services.pubsub.packed_messages import joined
+from wetware.services.pubsub.packed_messages import pack_messages
 from wetware.services.pubsub.receiver import Receiver
 from wetware.services.pubsub.signed_batches import encode_batch
 from wetware.services.pubsub.topic import join, router_of
@@ -77,7 +77,9 @@ async def test_unsubscribed_node_receives_nothing():
 
 async def test_batch_is_encoded_once_for_all_nodes(monkeypatch):
     written = []
-    monkeypatch.setattr(outbox, "joined", lambda messages: written.append(messages) or joined(messages))
+    monkeypatch.setattr(
+        outbox, "pack_messages", lambda messages: written.append(messages) or pack_messages(messages)
+    )
     async with Net(5) as posts, listening(*posts[1:]) as subscriptions:
         topic = await posts[0].topic()
         await topic.publish(*[b"%d" % number for number in range(100)])

@@ -12,7 +12,7 @@ from wetware.services.pubsub.core.topics import (
     BATCH_MESSAGES,
     MAX_MESSAGE,
     MAX_TOPICS,
-    WANT_TTL,
+    SUBSCRIPTION_TTL_SECONDS,
     Batch,
     Topics,
 )
@@ -65,15 +65,15 @@ def test_topic_lives_until_its_last_hold_is_released():
     core = Core()
     first, *others = [core.join() for _ in range(32)]
     box = core.listen(others[0])
-    first.let_go()
-    first.let_go()
+    first.release()
+    first.release()
     core.topics.publish(others[1].topic, [b"1"])
     assert contents(box) == (0, [b"1"])
     core.topics.unsubscribe(others[0].topic, box)
     core.topics.unsubscribe(others[0].topic, box)
     for hold in others:
         assert len(core.topics) == 1
-        hold.let_go()
+        hold.release()
     assert len(core.topics) == 0
     assert core.quota.used["topics"] == 0
     assert core.join().topic is not first.topic
@@ -144,9 +144,9 @@ def test_remote_interest_expires():
     core = Core()
     core.topics.wants(OTHER, ["news"], 0.0)
     core.topics.wants(THIRD, ["news"], 1.0)
-    assert core.topics.expire(WANT_TTL - 0.1) == []
+    assert core.topics.expire(SUBSCRIPTION_TTL_SECONDS - 0.1) == []
     core.topics.wants(THIRD, ["news"], 20.0)
-    assert core.topics.expire(WANT_TTL) == [OTHER]
+    assert core.topics.expire(SUBSCRIPTION_TTL_SECONDS) == [OTHER]
     assert core.topics.interested("news") == [THIRD]
     core.topics.wants(THIRD, [], 21.0)
     assert core.topics.expire(1000.0) == []

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.serving.core.answer import Answer, InvalidAnswerError, own_answer
+from wetware.serving.core.answer import Answer, InvalidAnswerError, error_response
 
 DATE = b"date: Tue, 22 Dec 2026 04:00:00 GMT\r\n"
 TEXT = b"content-type: text/plain\r\n"
@@ -100,7 +100,7 @@ def test_body_must_match_content_length():
 
 
 def test_node_error_response_is_plain_text_and_closes():
-    assert own_answer(504, "the program takes too long", DATE) == (
+    assert error_response(504, "the program takes too long", DATE) == (
         b"HTTP/1.1 504 Gateway Timeout\r\ncontent-type: text/plain; charset=utf-8\r\n"
         + DATE
         + b"content-length: 48\r\nconnection: close\r\n\r\n504 Gateway Timeout: the program takes too long\n"

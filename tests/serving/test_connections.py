@@ -3,8 +3,8 @@
 import pytest
 from scripted_connection import Talk
 
-from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEAD_SECONDS
-from wetware.serving.core.request_head import HEAD
+from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS
+from wetware.serving.core.request_head import MAX_HEADER_BYTES
 from wetware.serving.wire.records import LEFT, LENGTH, TAKEN
 
 GET = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n"
@@ -94,8 +94,8 @@ def test_oversized_body_gets_413_instead_of_100_continue():
         (b"BREW / HTTP/1.1\r\nhost: a\r\n\r\n", 400),
         (b"GET / HTTP/2.0\r\nhost: a\r\n\r\n", 505),
         (CHUNKED + b"what?", 400),
-        (b"GET /" + b"a" * HEAD, 414),
-        (b"GET / HTTP/1.1\r\nx: " + b"a" * HEAD, 431),
+        (b"GET /" + b"a" * MAX_HEADER_BYTES, 414),
+        (b"GET / HTTP/1.1\r\nx: " + b"a" * MAX_HEADER_BYTES, 431),
     ],
 )
 def test_error_response_follows_earlier_pipelined_responses(wrong, code):
@@ -148,7 +148,7 @@ def test_silent_client_times_out_in_any_state(answers, at_once):
 
 def test_slowly_sent_request_header_gets_408():
     talk = Talk()
-    for _ in range(int(HEAD_SECONDS) + 2):
+    for _ in range(int(HEADER_TIMEOUT_SECONDS) + 2):
         talk.says(b"x" if talk.now else b"GET /")
         talk.waits(1)
     assert status(talk.heard) == 408
@@ -196,7 +196,7 @@ def test_pipelining_client_that_never_reads_is_disconnected():
 def test_chunk_framing_overhead_is_bounded():
     for endless in (b"x: " + b"a" * 1000, b"x: y\r\n" * 100):
         talk = Talk()
-        talk.says(CHUNKED, b"1\r\na\r\n0\r\n", *[endless] * (HEAD // 500))
+        talk.says(CHUNKED, b"1\r\na\r\n0\r\n", *[endless] * (MAX_HEADER_BYTES // 500))
         assert status(talk.heard) == 431
 
 

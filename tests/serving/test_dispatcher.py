@@ -1,10 +1,10 @@
 """Dispatching requests to processes."""
 
-from wetware.serving.core.dispatcher import Dispatcher, Place
+from wetware.serving.core.dispatcher import Dispatcher, WorkerSlot
 
 
 def places(dispatcher, count):
-    made = [Place() for _ in range(count)]
+    made = [WorkerSlot() for _ in range(count)]
     for place in made:
         assert dispatcher.add(place) == []
     return made
@@ -73,7 +73,7 @@ def test_requests_queue_until_the_first_process_starts():
     assert dispatcher.offer("b") is None
     assert dispatcher.withdraw("a")
     assert not dispatcher.withdraw("a")
-    assert dispatcher.add(Place()) == ["b"]
+    assert dispatcher.add(WorkerSlot()) == ["b"]
 
 
 def test_fresh_mode_uses_each_process_once():
@@ -83,7 +83,7 @@ def test_fresh_mode_uses_each_process_once():
     assert dispatcher.offer("b") is second
     assert dispatcher.offer("c") is None
     assert dispatcher.free(first) == [], "it has had one"
-    third = Place()
+    third = WorkerSlot()
     assert dispatcher.add(third) == ["c"]
     assert dispatcher.places == []
 

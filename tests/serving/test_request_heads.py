@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.serving.core.request_head import HEAD, RefusedError, check_size, read_head
+from wetware.serving.core.request_head import MAX_HEADER_BYTES, RefusedError, check_size, read_head
 
 HOST = (b"host", b"site.test")
 
@@ -80,8 +80,11 @@ def test_http_10_needs_no_host_and_ignores_expect():
 
 
 def test_oversized_request_line_or_headers_get_414_or_431():
-    check_size(b"/", [(b"x", b"a" * (HEAD - 2))])
-    for status, url, value in ((431, b"/", b"a" * (HEAD - 1)), (414, b"/" * HEAD, b"a")):
+    check_size(b"/", [(b"x", b"a" * (MAX_HEADER_BYTES - 2))])
+    for status, url, value in (
+        (431, b"/", b"a" * (MAX_HEADER_BYTES - 1)),
+        (414, b"/" * MAX_HEADER_BYTES, b"a"),
+    ):
         with pytest.raises(RefusedError) as refused:
             check_size(url, [(b"x", value)])
         assert refused.value.status == status

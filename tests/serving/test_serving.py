@@ -330,7 +330,7 @@ async def test_missing_application_is_reported(node, app, said):
 
 # --- the address ---
 async def test_address_in_use_is_reported(node, url):
-    with pytest.raises(LocalError, match="another program listens there"):
+    with pytest.raises(LocalError, match="another program is already listening"):
         await node.spawn(APP, serve=url.removeprefix("http://"))
     assert len(node.ps()) == 2
 

@@ -86,7 +86,7 @@ async def test_program_serves_on_another_node(tmp_path):
         assert (await get(url)).body == b"from afar"
         assert (await there.ps())[0].args == (url,)
         assert [info.ppid > 1 for info in await there.ps()] == [False, True, True]
-        with pytest.raises(RemoteError, match="another program listens there"):
+        with pytest.raises(RemoteError, match="another program is already listening"):
             await there.spawn(tmp_path / "app.py", serve=url.removeprefix("http://"))
         await process.site.drain()
         assert str(await process.monitor()) == "exited with code 0"
@@ -132,7 +132,7 @@ async def test_serving_requires_a_grant(tmp_path):
 @marked
 async def test_ungranted_address_is_refused(tmp_path):
     async with at(tmp_path, serve=["127.0.0.2:*"]) as (node, there):
-        with pytest.raises(RemoteError, match=r"no program may be served at 127\.0\.0\.1:8080"):
+        with pytest.raises(RemoteError, match=r"cannot serve at 127\.0\.0\.1:8080"):
             await there.spawn(tmp_path / "app.py", serve="127.0.0.1:8080")
         assert node.ps() == []
 

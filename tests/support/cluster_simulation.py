@@ -8,7 +8,7 @@ import random
 from collections import Counter, deque
 from hashlib import blake2b
 
-from wetware.cluster.core.anti_entropy import Parts
+from wetware.cluster.core.anti_entropy import MemberBuckets
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import Heartbeat
 from wetware.cluster.core.local_health import Clock, LocalHealth
@@ -116,7 +116,7 @@ class World:
         """Run until a condition holds, and return the time that it took."""
         start = self.now
         while not condition():
-            assert self.now - start < cap, f"seed {self.seed}: not within {cap} s: {self.story()}"
+            assert self.now - start < cap, f"seed {self.seed}: not within {cap} s: {self.drop_reasons()}"
             self.run(step)
         return self.now - start
 
@@ -140,7 +140,7 @@ class World:
     def removals(self, since=0.0):
         return [(t, n, e) for t, n, e in self.events if isinstance(e, Left) and t >= since]
 
-    def story(self):
+    def drop_reasons(self):
         lines = [f"{t:.2f} {str(n)[-4:]} {type(e).__name__} {str(e)[-20:]}" for t, n, e in self.events[-30:]]
         live = set(self.nodes)
         for p in self.nodes:
@@ -218,7 +218,7 @@ def full(seed, count, **options):
         world.start(number, epoch=number + 1)
     peers = sorted(world.nodes)
     beats = [Voice(p).beat(world.nodes[p].core.epoch, 1, round(ttl * 1000)) for p in peers]
-    parts, table = Parts(), Table()
+    parts, table = MemberBuckets(), Table()
     for beat in beats:
         parts.put(beat.peer, beat.epoch)
         table.upsert(beat, 0.0)
@@ -236,9 +236,9 @@ def full(seed, count, **options):
         core.table._records = dict(table._records)
         core.table._due = list(table._due)
         core.member_list._watch(now)
-        for due in ("_next_refresh", "_next_sync", "_next_beat", "_next_call", "_next_overdue"):
+        for due in ("_next_refresh", "_next_sync", "_next_beat", "_next_contact", "_next_overdue"):
             setattr(core, due, now + world.random.uniform(0, ttl / 3 if due == "_next_refresh" else 1))
-        core._dissemination.next_gathered = now + world.random.uniform(0, 1)
+        core._dissemination.next_batch_time = now + world.random.uniform(0, 1)
     return world
 
 

@@ -59,13 +59,13 @@ class Seen:
 
     def __init__(self, node: RemoteNode) -> None:
         self._node = node
-        self._dialled: dict[str, RemoteNode] = {}
+        self._connected_nodes: dict[str, RemoteNode] = {}
         self._started: weakref.WeakSet[RemoteProcess] = weakref.WeakSet()
         self._starting: Counter[str] = Counter()
 
     async def nodes(self) -> list[Candidate]:
-        """All nodes."""
-        collected = _Collected()
+        """Return all nodes of the cluster."""
+        collected = _RecordCollector()
         await self._node.ask(
             self._node.session.view.iter(handler=collected, selector={"all": True}, constraints=[])
         )
@@ -81,16 +81,16 @@ class Seen:
             NoNodeError: no node has this peer id, or several have this suffix.
             RemoteError, BrokenError: the node rejects this account, or cannot be reached.
         """
-        if peer not in self._dialled:
+        if peer not in self._connected_nodes:
             peer = here(await self.nodes(), peer).peer
-        if peer not in self._dialled:
+        if peer not in self._connected_nodes:
             dialled = await self._node.dial(peer)
-            self._dialled[peer] = self._node if dialled is None else dialled
-        return self._dialled[peer]
+            self._connected_nodes[peer] = self._node if dialled is None else dialled
+        return self._connected_nodes[peer]
 
     @contextlib.contextmanager
     def starting(self, peer: str) -> Iterator[None]:
-        """Count a process on a node while it is being started there."""
+        """Count a starting process toward a node's load for the duration of the block."""
         self._starting[peer] += 1
         try:
             yield
@@ -98,17 +98,17 @@ class Seen:
             self._starting[peer] -= 1
 
     def started(self, process: RemoteProcess) -> None:
-        """Count a process on its node until it ends."""
+        """Count a process toward its node's load until the process ends."""
         self._started.add(process)
 
     def placed(self) -> Counter[str]:
-        """The number of counted processes on each node, by peer id."""
+        """Return the number of starting and running processes on each node, by peer id."""
         running = Counter(process.node.peer for process in self._started if process.reason is None)
         return running + self._starting
 
     def forget(self, peer: str) -> None:
         """Drop the connection to a node, so that the next use reconnects."""
-        self._dialled.pop(peer, None)
+        self._connected_nodes.pop(peer, None)
 
     async def starter(self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]) -> Roaming:
         """Return a function that starts a program on the best matching node.
@@ -137,7 +137,7 @@ class SeenByClient(Seen):
         return await self._client.at(peer)
 
 
-class _Collected(View_Handler_Server):
+class _RecordCollector(View_Handler_Server):
     __slots__ = ("records",)
 
     def __init__(self) -> None:
@@ -168,11 +168,11 @@ class Roaming:
         where: Sequence[Condition | str] = (),
         **spawn: Any,
     ) -> None:
-        self._seen = seen
+        self._cluster = seen
         self._program = program
         self._where = where
         self._spawn = spawn
-        self._avoided: list[str] = []
+        self._avoided_peers: list[str] = []
         self.process: RemoteProcess | None = None
 
     async def __call__(self) -> RemoteProcess:
@@ -185,34 +185,34 @@ class Roaming:
         last = self.process
         if last is not None and isinstance(last.reason, NodeLost):
             self._avoid(last.node.peer)
-        left = matching(await self._seen.nodes(), self._where)
-        missing = await self._missing(left) if self._spawn.get("dirs") else {}
+        left = matching(await self._cluster.nodes(), self._where)
+        missing = await self._missing_fractions(left) if self._spawn.get("dirs") else {}
         failed: list[str] = []
         refusals: tuple[type[WetwareError], ...] = (BrokenError, LimitError)
         if self._spawn.get("serve") is not None:  # each node grants its own addresses
             refusals += (LocalError, RemoteError)  # without `serve`, every node would give the same refusal
         while left:
-            fresh = [node for node in left if node.peer not in self._avoided]
-            placed = self._seen.placed()
-            chosen = least_loaded(fresh, placed, missing) if fresh else min(left, key=self._avoided_since)
-            with self._seen.starting(chosen.peer):
+            fresh = [node for node in left if node.peer not in self._avoided_peers]
+            placed = self._cluster.placed()
+            chosen = least_loaded(fresh, placed, missing) if fresh else min(left, key=self._avoidance_rank)
+            with self._cluster.starting(chosen.peer):
                 try:
-                    node = await self._seen.at(chosen.peer)
+                    node = await self._cluster.at(chosen.peer)
                 except (BrokenError, RemoteError) as error:
-                    self._note(failed, left, chosen, error)
+                    self._record_failure(failed, left, chosen, error)
                     continue
                 try:
                     self.process = await node.spawn(self._program, **self._spawn)
                 except refusals as error:
-                    self._note(failed, left, chosen, error)
+                    self._record_failure(failed, left, chosen, error)
                     continue
-                if chosen.peer in self._avoided:
-                    self._avoided.remove(chosen.peer)
-                self._seen.started(self.process)
+                if chosen.peer in self._avoided_peers:
+                    self._avoided_peers.remove(chosen.peer)
+                self._cluster.started(self.process)
                 return self.process
         raise BrokenError(f"could not run on any of {len(failed)} nodes: {'; '.join(failed[:8])}")
 
-    async def _missing(self, left: list[Candidate]) -> dict[str, float]:
+    async def _missing_fractions(self, left: list[Candidate]) -> dict[str, float]:
         """Return the fraction of the program's files that each node lacks.
 
         Nodes that do not grant its volumes are removed from `left`.
@@ -228,7 +228,7 @@ class Roaming:
         async def ask(peer: str) -> float | None:
             async with asking:
                 try:
-                    return await missing_part(dirs, await self._seen.at(peer))
+                    return await missing_part(dirs, await self._cluster.at(peer))
                 except (BrokenError, RemoteError):
                     return 1.0  # the error resurfaces if a start is attempted there
 
@@ -239,17 +239,19 @@ class Roaming:
             raise NoNodeError("no matching node grants the volumes that the program needs")
         return found
 
-    def _note(self, failed: list[str], left: list[Candidate], node: Candidate, error: WetwareError) -> None:
+    def _record_failure(
+        self, failed: list[str], left: list[Candidate], node: Candidate, error: WetwareError
+    ) -> None:
         """Record why a node could not run the program."""
         failed.append(f"{node.peer}: {error}")
         left.remove(node)
         self._avoid(node.peer)
 
     def _avoid(self, peer: str) -> None:
-        self._seen.forget(peer)
-        if peer in self._avoided:
-            self._avoided.remove(peer)
-        self._avoided.append(peer)
+        self._cluster.forget(peer)
+        if peer in self._avoided_peers:
+            self._avoided_peers.remove(peer)
+        self._avoided_peers.append(peer)
 
-    def _avoided_since(self, node: Candidate) -> int:
-        return self._avoided.index(node.peer)
+    def _avoidance_rank(self, node: Candidate) -> int:
+        return self._avoided_peers.index(node.peer)

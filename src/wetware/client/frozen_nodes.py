@@ -30,7 +30,7 @@ __all__ = ["KEEP_ALIVE", "Logins", "cut_frozen"]
 KEEP_ALIVE: Final = 1.5
 """Seconds of silence after which a node is pinged."""
 SILENCE_SECONDS: Final = 2.5
-"""Seconds of silence after which other nodes are queried. A healthy node answers a ping sooner."""
+"""Seconds of silence after which other nodes are asked about a node. A healthy node answers a ping sooner."""
 POLL_INTERVAL_SECONDS: Final = 0.5
 """The time between two checks."""
 QUERY_TIMEOUT_SECONDS: Final = 1.0
@@ -44,7 +44,7 @@ class Logins(Protocol):
         """Return the sessions and their open connections, by peer id."""
 
     async def another(self, silent: PeerId) -> Reached | None:
-        """Return a login at another, responsive node, or None if there is none."""
+        """Return a login at a responsive node other than `silent`, or None if there is no such node."""
 
 
 async def cut_frozen(client: Logins) -> None:
@@ -60,11 +60,11 @@ async def cut_frozen(client: Logins) -> None:
                 if reached is None:
                     continue
                 witness = reached.session
-            if await _has_dropped(witness, peer):
+            if await _was_removed(witness, peer):
                 logins[peer][1].kill("it is unresponsive and was removed from the cluster")
 
 
-async def _has_dropped(witness: Session, peer: PeerId) -> bool:
+async def _was_removed(witness: Session, peer: PeerId) -> bool:
     """Return whether `peer` has been removed from the witness node's view of the cluster."""
     with contextlib.suppress(WetwareError, TimeoutError):
         async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):

@@ -25,7 +25,7 @@ from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
 from wetware.cluster.net.account_login import log_in
-from wetware.cluster.net.addresses import Address, stated_addresses
+from wetware.cluster.net.addresses import Address, advertised_addresses
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, dial
 from wetware.cluster.net.happy_eyeballs import race
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -90,7 +90,7 @@ class NodeSearch:
         self._directory = RuntimeDirectory() if runtime is None else runtime
         self._ring = ring
         self._members: dict[PeerId, list[Address]] = {}
-        self._tried: dict[str, str] = {}
+        self._attempt_errors: dict[str, str] = {}
 
     def learn(self, records: Sequence[View_Record], through: Address) -> None:
         """Replace the known members with those reported by the node at `through`."""
@@ -114,26 +114,26 @@ class NodeSearch:
             UnreachableError: there is none to try, or none was reached; the message says what was tried.
             RemoteError: a node was reached, but rejected this account.
         """
-        self._tried.clear()
+        self._attempt_errors.clear()
         try:
             async with asyncio.timeout(timeout):
                 return await self._find(lost)
         except TimeoutError:
-            story = "; ".join(self._tried.values()) or "nothing was tried"
+            story = "; ".join(self._attempt_errors.values()) or "nothing was tried"
             raise UnreachableError(f"could not reach any node within {timeout:g} s: {story}") from None
 
     async def _find(self, lost: PeerId | None) -> Reached:
         backoff = ExponentialBackoff(0.05, 1.0)
         while True:
-            tries = self._tries(lost)
+            tries = self._candidates(lost)
             if not tries:
                 raise UnreachableError(
                     f"no node of the namespace {self._ns!r} is running on this machine (searched "
                     f"{self._directory.path}): start one with `ww start`, or specify one with --peer"
                 )
             for address, _, _ in tries:
-                self._tried.setdefault(str(address), f"{address} has not answered yet")
-            found, errors = await self._first_of(tries)
+                self._attempt_errors.setdefault(str(address), f"{address} has not answered yet")
+            found, errors = await self._first_login(tries)
             if found is not None:
                 return found
             for error in errors:
@@ -154,26 +154,26 @@ class NodeSearch:
         """
         own = KeyRing([self._directory.key()])
         addresses = self._members.get(peer, ())
-        found, errors = await self._first_of(
+        found, errors = await self._first_login(
             [(address, peer, ring) for address in addresses for ring in self._rings(address, own)]
         )
         if found is None:
             raise errors[-1] if errors else UnreachableError(f"no known address for {peer}")
         return found
 
-    async def _first_of(
+    async def _first_login(
         self, tries: list[tuple[Address, PeerId | None, KeyRing]]
     ) -> tuple[Reached | None, list[WetwareError]]:
         """Return the first successful login, and the errors of the earlier attempts."""
         errors: list[WetwareError] = []
         found = await race(
-            [partial(self._try, *one) for one in tries],
+            [partial(self._try_node, *one) for one in tries],
             discard=lambda late: late.connection.kill(),
             failed=errors.append,
         )
         return found, errors
 
-    def _tries(self, lost: PeerId | None) -> list[tuple[Address, PeerId | None, KeyRing]]:
+    def _candidates(self, lost: PeerId | None) -> list[tuple[Address, PeerId | None, KeyRing]]:
         """Return the addresses to try, each with its expected peer id and keys."""
         own = KeyRing([self._directory.key()])
         tries: list[tuple[Address, PeerId | None, KeyRing]]
@@ -192,7 +192,7 @@ class NodeSearch:
         ]
 
     def _rings(self, address: Address, own: KeyRing) -> list[KeyRing]:
-        """The keys to try at an address: the cluster's, and this user's own on this machine."""
+        """Return the key rings to try at an address: the cluster's keys and this user's local key."""
         path = cluster_key_path()
         if self._ring is None and (path.exists() or os.environ.get("WW_CLUSTER_KEY")):
             self._ring = load_ring(path)
@@ -200,7 +200,7 @@ class NodeSearch:
             return [own]
         return [self._ring, own] if address.is_loopback else [self._ring]
 
-    async def _try(self, address: Address, expected: PeerId | None, ring: KeyRing) -> Reached:
+    async def _try_node(self, address: Address, expected: PeerId | None, ring: KeyRing) -> Reached:
         """Try one node.
 
         Raises:
@@ -217,7 +217,7 @@ class NodeSearch:
                 connection.kill()
                 raise
         except (BrokenError, WrongPeerError) as error:
-            self._tried[str(address)] = str(error)
+            self._attempt_errors[str(address)] = str(error)
             raise
         return Reached(session, secured.peer.peer, address, connection)
 
@@ -231,7 +231,7 @@ def member_addresses(meta: Sequence[str], *, local: bool) -> list[Address]:
     """
     usable = [
         address
-        for address in stated_addresses(meta)
+        for address in advertised_addresses(meta)
         if address.port and not address.is_wildcard and (local or not address.is_loopback)
     ]
     return usable[:MAX_ADDRESSES]

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Provider"]
 
-ROUND: Final = 1.0
+UPDATE_TIMEOUT_SECONDS: Final = 1.0
 """Seconds that `update` waits for slow nodes."""
 
 
@@ -53,10 +53,10 @@ class Provider:
         self.failed: dict[str, str] = {}
         self._capability = capability
         self._replace = replace
-        self._first: RemoteNode | None = None
+        self._entry_node: RemoteNode | None = None
         self._stores: dict[str, Store] = {}
         self._versions: dict[tuple[str, int], int] = {}  # by peer id and server number
-        self._asking: dict[str, asyncio.Task[None]] = {}
+        self._registration_tasks: dict[str, asyncio.Task[None]] = {}
 
     async def update(self, first: RemoteNode, servers: Mapping[str, int]) -> None:
         """Register the capability where it is missing. Slow nodes continue in the background.
@@ -65,24 +65,26 @@ class Provider:
             first: the node through which the others are reached; another one after a lost connection.
             servers: by peer id, the server number of each node of the cluster.
         """
-        if first is not self._first:
-            self._first = first
-            for task in self._asking.values():  # their pending calls died with the old connection
+        if first is not self._entry_node:
+            self._entry_node = first
+            for task in self._registration_tasks.values():  # their pending calls died with the old connection
                 task.cancel()
-            self._asking.clear()
+            self._registration_tasks.clear()
             self._stores.clear()
-        for gone in (self.nodes | self._asking.keys()) - servers.keys():
+        for gone in (self.nodes | self._registration_tasks.keys()) - servers.keys():
             self.nodes.discard(gone)
             self._stores.pop(gone, None)
-            if gone in self._asking:
-                self._asking.pop(gone).cancel()
+            if gone in self._registration_tasks:
+                self._registration_tasks.pop(gone).cancel()
         self._versions = {at: version for at, version in self._versions.items() if at[0] in servers}
         self.failed = {peer: why for peer, why in self.failed.items() if peer in servers}
         for peer, server in servers.items():
-            if peer not in self._asking:
-                self._asking[peer] = asyncio.create_task(self._keep(first, peer, server))
-        if self._asking:
-            await asyncio.wait(self._asking.values(), timeout=ROUND)
+            if peer not in self._registration_tasks:
+                self._registration_tasks[peer] = asyncio.create_task(
+                    self._register_and_record(first, peer, server)
+                )
+        if self._registration_tasks:
+            await asyncio.wait(self._registration_tasks.values(), timeout=UPDATE_TIMEOUT_SECONDS)
 
     async def withdraw(self) -> None:
         """Delete the capability from every store, waiting at most one request timeout.
@@ -91,7 +93,7 @@ class Provider:
         """
 
         async def delete(peer: str) -> None:
-            if (asking := self._asking.get(peer)) is not None:
+            if (asking := self._registration_tasks.get(peer)) is not None:
                 await asking  # it may be about to register the capability
             store = self._stores.get(peer)
             versions = [version for (at, _), version in self._versions.items() if at == peer]
@@ -99,18 +101,20 @@ class Provider:
                 await store.delete(self.name, max(versions))
 
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(0 if self._first is None else self._first.timeout):
-                await asyncio.gather(*map(delete, self._asking.keys() | self._stores), return_exceptions=True)
-        for task in self._asking.values():
+            async with asyncio.timeout(0 if self._entry_node is None else self._entry_node.timeout):
+                await asyncio.gather(
+                    *map(delete, self._registration_tasks.keys() | self._stores), return_exceptions=True
+                )
+        for task in self._registration_tasks.values():
             task.cancel()
-        self._asking.clear()
+        self._registration_tasks.clear()
         self._versions.clear()
         self.nodes.clear()
 
-    async def _keep(self, first: RemoteNode, peer: str, server: int) -> None:
+    async def _register_and_record(self, first: RemoteNode, peer: str, server: int) -> None:
         """Register the capability on one node, and record the outcome."""
         try:
-            await self._put(first, peer, server)
+            await self._register(first, peer, server)
         except WetwareError as problem:
             self._stores.pop(peer, None)  # reconnect on the next update
             self.nodes.discard(peer)
@@ -119,10 +123,10 @@ class Provider:
             self.nodes.add(peer)
             self.failed.pop(peer, None)
         finally:
-            if self._asking.get(peer) is asyncio.current_task():
-                del self._asking[peer]
+            if self._registration_tasks.get(peer) is asyncio.current_task():
+                del self._registration_tasks[peer]
 
-    async def _put(self, first: RemoteNode, peer: str, server: int) -> None:
+    async def _register(self, first: RemoteNode, peer: str, server: int) -> None:
         store, connected = self._stores.get(peer), True
         if store is None:
             node = first if peer == first.peer else await first.dial(peer) or first

@@ -60,10 +60,10 @@ class NamedProcess:
         self.address = process.address
         self._client = client
         self._process = process
-        self._through = through
+        self._connection = through
 
     async def wait(self) -> int:
-        """Wait until the process has ended; returns its exit code, or the code of its reason."""
+        """Wait until the process has ended. Return its exit code, or the code for its exit reason."""
         return (await self.monitor()).wait_code
 
     async def monitor(self) -> ExitReason:
@@ -79,14 +79,14 @@ class NamedProcess:
 
         async def watch(process: RemoteProcess) -> ExitReason:
             reason = await process.monitor()
-            if isinstance(reason, NodeLost) and self._through.is_closed:
+            if isinstance(reason, NodeLost) and self._connection.is_closed:
                 raise BrokenError(
                     "the connection to the intermediate node was lost"
                 )  # `repeat` finds another one
             return reason
 
         try:
-            return await self._ask(watch)
+            return await self._call_with_retry(watch)
         except ProcessNodeLostError:
             return NodeLost(self._process.node.name)
 
@@ -99,7 +99,9 @@ class NamedProcess:
             ProcessNodeLostError: the process's node is lost.
             GoneError, UnreachableError: as `monitor`.
         """
-        return await self._ask(lambda process: process.log(stderr=stderr, offset=offset, wait=wait))
+        return await self._call_with_retry(
+            lambda process: process.log(stderr=stderr, offset=offset, wait=wait)
+        )
 
     async def kill(self) -> None:
         """Kill the process and its descendants. Idempotent: no effect if it has already exited.
@@ -109,21 +111,21 @@ class NamedProcess:
             UnreachableError: no other node was found.
         """
         try:
-            await self._ask(lambda process: process.kill())
+            await self._call_with_retry(lambda process: process.kill())
         except GoneError:
             return
 
-    async def _ask(self, question: Callable[[RemoteProcess], Awaitable[T]]) -> T:
+    async def _call_with_retry(self, question: Callable[[RemoteProcess], Awaitable[T]]) -> T:
         async def ask(_node: RemoteNode) -> T:
-            if self._through is not self._client.connection:
+            if self._connection is not self._client.connection:
                 await self._find_again()
-            through = self._through
+            through = self._connection
             try:
                 return await question(self._process)
             except BrokenError as error:
                 if through.is_closed:
                     raise
-                raise self._lost(error) from None
+                raise self._node_lost_error(error) from None
 
         return await self._client.repeat(ask)
 
@@ -141,12 +143,12 @@ class NamedProcess:
         except BrokenError as error:
             if through.is_closed:
                 raise
-            raise self._lost(error) from None
+            raise self._node_lost_error(error) from None
         if process.created != known.created:
             raise gone
-        self._process, self._through = process, through
+        self._process, self._connection = process, through
 
-    def _lost(self, error: BrokenError) -> ProcessNodeLostError:
+    def _node_lost_error(self, error: BrokenError) -> ProcessNodeLostError:
         return ProcessNodeLostError(
             f"the node of {self.address} is down or unreachable, so the process may be lost: {error}"
         )

@@ -450,18 +450,19 @@ class RemoteNode(RemoteWorkMethods):
     async def introduce(
         self, process: RemoteProcess | ProcessClient | Process_Server, kind: type[C] | None = None
     ) -> Client | C:
-        """The capability that the program of a process offers, for programs of this node.
+        """Return the capability that a process offers, in a form that programs on this node can use directly.
 
-        It is reached from this node over the nodes' own connection: nothing goes by way of this program, and
-        it is still good when this program has gone. It does not hold the process.
+        This node reaches the capability over its own connection to the process's node. Calls do not pass
+        through the calling program, so the capability stays valid after the caller exits. The capability does
+        not keep the process alive.
 
         Args:
-            process: a process of any node of the cluster.
-            kind: the generated class of its interface; without it, the client knows no methods.
+            process: a process on any node of the cluster.
+            kind: the generated class of the capability's interface. Without it, the client has no methods.
 
         Raises:
-            RemoteError: it has ended, or is none of the cluster's processes.
-            BrokenError: the other node cannot be reached from this one; the program offers nothing in time.
+            RemoteError: the process has ended, or does not belong to the cluster.
+            BrokenError: the process's node is unreachable, or the program offers no capability in time.
         """
         answer = await self.ask(self.executor.introduce(process=client_of(process)))
         return answer.capability if kind is None else answer.capability._as(kind)  # noqa: SLF001 - casts the capability
@@ -491,7 +492,10 @@ class RemoteNode(RemoteWorkMethods):
             ) from None
 
     async def ask_patiently(self, question: Awaitable[T]) -> T:
-        """Await a request that may need a compilation, for as long as the node responds to other requests."""
+        """Await a slow request, such as a compilation.
+
+        Keep waiting as long as the node answers other requests.
+        """
         waited, asked = 0.0, asyncio.ensure_future(question)
         try:
             while not (await asyncio.wait([asked], timeout=self.timeout))[0]:

@@ -1,4 +1,4 @@
-"""The saved sessions of this account at another node: see `sandbox/snapshots/saved.py:Sessions`."""
+"""Access to this account's saved sessions on a remote node (see `sandbox/snapshots/saved.py:Sessions`)."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class RemoteSessions:
         self._node = node
 
     async def find(self, start: Start) -> SavedSession:
-        """See `Sessions.find`."""
+        """Return the saved session that `start` refers to. See `Sessions.find`."""
         if isinstance(start, RemoteSession) and start.node is self._node:
             return start
         cid = BlobCid.parse(str(start))
@@ -63,11 +63,14 @@ class RemoteSessions:
         return RemoteSession(self._node, state, Limits(**told), info.memory, cid)
 
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:
-        """See `Sessions.program`."""
+        """Return the object to spawn in order to resume a saved session. See `Sessions.program`."""
         return await self.find(saved)
 
     async def rest(self, process: RemoteProcess, request_rest: Coroutine[Any, Any, None]) -> State:
-        """See `Sessions.rest`."""
+        """Suspend an interpreter process so that it can be snapshotted, and return its state.
+
+        See `Sessions.rest`.
+        """
         try:
             state: State = (await self._ask(self._node.executor.rest(process=process.capability))).state
         except BaseException:
@@ -77,20 +80,26 @@ class RemoteSessions:
         return state
 
     async def taken(self, rested: State, limits: Limits) -> RemoteSession:
-        """See `Sessions.taken`."""
+        """Wrap the state of a suspended process as a session. See `Sessions.taken`."""
         info = await self._ask(rested.info())
         return RemoteSession(self._node, rested, limits, info.memory)
 
     async def keep(
         self, saved: SavedSession, _name: str = "", *, copies: int = 1, expires: float = 0.0
     ) -> RemoteSession:
-        """See `Sessions.keep`; there are no names."""
+        """Store a session on the node, like `Sessions.keep`.
+
+        Remote sessions have no names, so `_name` is ignored.
+        """
         assert isinstance(saved, RemoteSession)  # it was taken there
         answer = await self._ask(saved.state.keep(copies=copies, until=int(expires)))
         return RemoteSession(self._node, saved.state, saved.limits, saved.size, BlobCid(bytes(answer.cid)))
 
     async def remove(self, session: Start) -> None:
-        """Remove a saved session, given as an object or by its CID, and its copies. Raises as `find`."""
+        """Remove a saved session and its replicas. Raises the same errors as `find`.
+
+        The session can be given as an object or as a CID.
+        """
         found = await self.find(session)
         assert isinstance(found, RemoteSession)  # of this node
         await self._ask(found.state.forget())

@@ -1,4 +1,4 @@
-"""The site of a program on another node, for the caller that has spawned the program."""
+"""The client's handle for a web application that it has spawned on a remote node."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class RemoteSite:
         self._ask = ask
 
     async def address(self) -> str:
-        """The address of the site, as a URL."""
+        """Return the URL of the site."""
         return str((await self._ask(self._capability.url())).url)
 
     async def ready(self) -> None:
@@ -62,7 +62,7 @@ class RemoteSite:
 
 
 class SiteStream:
-    """A connection to a site on another node, which its node makes."""
+    """A connection to a remote web application, relayed through the application's node."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
@@ -72,7 +72,7 @@ class SiteStream:
         return bytes((await self._connection.pull()).content)
 
     async def write(self, content: bytes) -> None:
-        """Send at most 1 MiB."""
+        """Send bytes to the application, at most 1 MiB per call."""
         await self._connection.write(content=content)
 
     async def end(self) -> None:

@@ -24,7 +24,7 @@ class SendingOnce:
     """
 
     def __init__(self) -> None:
-        self._begun: asyncio.Event | None = None
+        self._upload_started: asyncio.Event | None = None
 
     async def to(self, ask: Callable[[bool, Told], Awaitable[T]], told: Told | None = None) -> T:
         """Distribute the blob to one more node.
@@ -40,13 +40,13 @@ class SendingOnce:
             if told is not None:
                 told(done, total)
 
-        if self._begun is None:
-            begun = self._begun = asyncio.Event()
+        if self._upload_started is None:
+            begun = self._upload_started = asyncio.Event()
             try:
                 return await ask(True, tell)
             finally:
                 begun.set()
-        begun = self._begun
+        begun = self._upload_started
         await begun.wait()
         try:
             return await ask(False, tell)

@@ -49,7 +49,7 @@ class SentDirectory:
 
     def __init__(self, blob: LocalBlob) -> None:
         self.blob = blob
-        self._once = SendingOnce()
+        self._distribution = SendingOnce()
 
     @classmethod
     async def of(cls, path: str | os.PathLike[str]) -> Self:
@@ -71,7 +71,7 @@ class SentDirectory:
             RemoteError: this account may not send blobs there, or a file has changed meanwhile.
             LimitError: the node has no space for the directory.
         """
-        return await self._once.to(partial(self._ask, node), told)
+        return await self._distribution.to(partial(self._request_volume, node), told)
 
     async def missing(self, node: RemoteNode) -> float:
         """Return the fraction of the directory that a node lacks, from 0 to 1."""
@@ -83,7 +83,7 @@ class SentDirectory:
             return 1.0
         return answer.size / size if size else 0.0
 
-    async def _ask(self, node: RemoteNode, from_here: bool, told: Told) -> Volume:
+    async def _request_volume(self, node: RemoteNode, from_here: bool, told: Told) -> Volume:
         answer = await blobs_of(node.session).capability.directory(
             cid=self.blob.cid.binary,
             source=LocalSource(self.blob) if from_here else None,
@@ -93,7 +93,7 @@ class SentDirectory:
 
 
 async def hashed_directories(dirs: Any) -> dict[str, Any]:
-    """The `dirs` of a spawn by their paths, with a `SentDirectory` for each that is on this machine.
+    """Return a spawn's `dirs` by guest path, with each local directory replaced by a `SentDirectory`.
 
     Raises:
         LocalError: a directory is writable, or cannot be sent.
@@ -111,9 +111,9 @@ async def hashed_directories(dirs: Any) -> dict[str, Any]:
 
 
 async def with_sent_directories(dirs: Any, node: RemoteNode) -> dict[str, Any]:
-    """The `dirs` of a spawn, with volumes of a node for directories of this machine.
+    """Send a spawn's local directories to a node, and return `dirs` with volumes in their place.
 
-    Raises as `SentDirectory`.
+    Raises the same errors as `SentDirectory`.
     """
     found = await hashed_directories(dirs)
     return {

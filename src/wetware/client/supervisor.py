@@ -46,21 +46,21 @@ __all__ = ["Backoff", "Child", "GaveUpError", "Supervisor"]
 
 log: Final = logging.getLogger("wetware.services")
 
-_SHOWN: Final = 8
+_MAX_NAMES_IN_REPR: Final = 8
 
 
 class GaveUpError(BrokenError):
     """The restart limit was exceeded and all children were stopped. The message names the last exit."""
 
 
-class Watched(Protocol):
+class RunningChild(Protocol):
     """A running child: a process, or another supervisor."""
 
     async def monitor(self) -> ExitReason:
-        """Wait until the child has ended; returns the reason."""
+        """Wait until the child has ended, and return its exit reason."""
 
     def kill(self) -> Any:
-        """End the child; a result that can be awaited is awaited."""
+        """Kill the child. If this method returns an awaitable, the supervisor awaits it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +75,7 @@ class Child:
     """
 
     name: str
-    start: Callable[[], Awaitable[Watched]]
+    start: Callable[[], Awaitable[RunningChild]]
     restart: Restart = "permanent"
 
 
@@ -115,15 +115,15 @@ class Supervisor:
             backoff=backoff,
         )
         self._on_event = on_event or (lambda text: log.info("%s", text))
-        self._lives: dict[str, _Life] = {}
+        self._child_runs: dict[str, _ChildRun] = {}
         self._begun: set[str] = set()
-        self._happened: asyncio.Queue[Callable[[float], list[Instruction]]] = asyncio.Queue()
+        self._events: asyncio.Queue[Callable[[float], list[Instruction]]] = asyncio.Queue()
         self._task: asyncio.Task[None] | None = None
         self._outcome: Finished | GaveUp | None = None
         self._changed = asyncio.Event()
         self._complete = False
-        self._mistake: Exception | None = None
-        self.running: dict[str, Watched] = {}
+        self._unexpected_error: Exception | None = None
+        self.running: dict[str, RunningChild] = {}
 
     async def wait(self) -> None:
         """Wait until no child is running or due to be restarted.
@@ -146,8 +146,8 @@ class Supervisor:
                 failure to reach a node or run a program. The start is still retried.
         """
         while not (self._complete or self._outcome):
-            if self._mistake is not None:
-                raise self._mistake
+            if self._unexpected_error is not None:
+                raise self._unexpected_error
             await self._changed.wait()
         if self._outcome is not None:
             await self.wait()
@@ -156,13 +156,16 @@ class Supervisor:
                 await child.ready()
 
     async def monitor(self) -> ExitReason:
-        """As `wait`, for a supervisor above this one."""
+        """Wait like `wait`, and return an exit reason.
+
+        This lets a supervisor be the child of another supervisor.
+        """
         await self.wait()
         return Exited(0)
 
     def kill(self) -> None:
         """Stop all children; `wait` returns when they have ended."""
-        self._happened.put_nowait(self._core.stop)
+        self._events.put_nowait(self._core.stop)
 
     async def __aenter__(self) -> Self:
         if self._task is not None:
@@ -185,19 +188,19 @@ class Supervisor:
         loop = asyncio.get_running_loop()
         try:
             async with asyncio.TaskGroup() as tasks:
-                self._happened.put_nowait(self._core.begin)
+                self._events.put_nowait(self._core.begin)
                 while self._outcome is None:
                     happened = await self._next(loop)
                     for instruction in happened(loop.time()):
                         self._carry_out(instruction, tasks)
-                    self._complete = self._core.complete and self._happened.empty()
+                    self._complete = self._core.complete and self._events.empty()
                     if self._complete:
-                        self._mistake = None
-                        self._tell_change()
+                        self._unexpected_error = None
+                        self._notify_waiters()
         finally:
-            self._tell_change()
+            self._notify_waiters()
 
-    def _tell_change(self) -> None:
+    def _notify_waiters(self) -> None:
         """Wake the callers that are waiting in `ready`."""
         self._changed.set()
         self._changed = asyncio.Event()
@@ -207,18 +210,18 @@ class Supervisor:
         wakes = self._core.wakes_at
         try:
             async with asyncio.timeout_at(wakes):
-                return await self._happened.get()
+                return await self._events.get()
         except TimeoutError:
             return self._core.advance
 
     def _carry_out(self, instruction: Instruction, tasks: asyncio.TaskGroup) -> None:
         match instruction:
             case Start(name):
-                life = self._lives[name] = _Life(self, self._children[name])
+                life = self._child_runs[name] = _ChildRun(self, self._children[name])
                 tasks.create_task(life.run(), name=f"child {name}")
             case Stop(name):
                 self.tell(f"{name} is stopped")
-                self._lives[name].stop()
+                self._child_runs[name].stop()
             case Finished() | GaveUp():
                 self._outcome = instruction
                 if isinstance(instruction, GaveUp):
@@ -231,11 +234,11 @@ class Supervisor:
         except Exception:  # a failing callback must not break supervision
             log.exception("a supervisor's on_event callback failed")
 
-    def started(self, name: str, process: Watched) -> None:
+    def started(self, name: str, process: RunningChild) -> None:
         """Report that a child has started."""
         self.running[name] = process
         self.tell(f"{name} runs: {process!r}")
-        self._happened.put_nowait(lambda now: self._core.started(name, now))
+        self._events.put_nowait(lambda now: self._core.started(name, now))
 
     def ended(self, name: str, why: str, *, normal: bool, mistake: Exception | None = None) -> None:
         """Report that a child has exited or failed to start. `mistake` is an unexpected start error."""
@@ -243,15 +246,17 @@ class Supervisor:
         self._complete = False
         self.tell(f"{name} {why}")
         if mistake is not None:
-            self._mistake = mistake
-            self._tell_change()
-        self._happened.put_nowait(lambda now: self._core.ended(name, now, normal=normal, why=why))
+            self._unexpected_error = mistake
+            self._notify_waiters()
+        self._events.put_nowait(lambda now: self._core.ended(name, now, normal=normal, why=why))
 
     def __repr__(self) -> str:
-        return f"<supervisor of {len(self._children)}: {', '.join(list(self._children)[:_SHOWN])}>"
+        return (
+            f"<supervisor of {len(self._children)}: {', '.join(list(self._children)[:_MAX_NAMES_IN_REPR])}>"
+        )
 
 
-class _Life:
+class _ChildRun:
     """One run of a child, from its start to its exit."""
 
     def __init__(self, supervisor: Supervisor, child: Child) -> None:
@@ -292,12 +297,12 @@ class _Life:
             if not watching.cancelled():
                 normal, why = watching.result()
         except asyncio.CancelledError:
-            _begin(process.kill())
+            _fire_and_forget(process.kill())
             raise
         self._supervisor.ended(name, why, normal=normal)
 
     @staticmethod
-    async def _watch(process: Watched) -> tuple[bool, str]:
+    async def _watch(process: RunningChild) -> tuple[bool, str]:
         try:
             reason = await process.monitor()
         except GaveUpError as error:
@@ -305,11 +310,11 @@ class _Life:
         except Exception as error:  # whatever it is, the next one runs alone
             if not isinstance(error, WetwareError):
                 log.exception("failed to monitor a child")
-            _begin(process.kill())
+            _fire_and_forget(process.kill())
             return False, f"cannot be watched any more ({error})"
         return isinstance(reason, Exited) and reason.code == 0, str(reason)
 
-    async def _stop(self, process: Watched, watching: asyncio.Task[Any]) -> None:
+    async def _stop(self, process: RunningChild, watching: asyncio.Task[Any]) -> None:
         await self._stopped.wait()
         try:
             answer = process.kill()
@@ -320,7 +325,7 @@ class _Life:
             watching.cancel()
 
 
-def _begin(answer: Any) -> None:
+def _fire_and_forget(answer: Any) -> None:
     """Run an awaitable until it first suspends, then discard it. A kill request has been sent by then."""
     if inspect.iscoroutine(answer):
         with contextlib.suppress(Exception):

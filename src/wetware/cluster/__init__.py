@@ -1,1 +1,1 @@
-"""Identity and TLS, discovery, heartbeats, routing table and queries, view."""
+"""Clustering: node identity, TLS, discovery, heartbeats, and the routing table with its queries."""

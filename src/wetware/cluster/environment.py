@@ -18,12 +18,12 @@ DEFAULT_TIMEOUT: Final = 15.0
 
 
 def usual_namespace() -> str:
-    """The namespace in `WW_NS`, or `ww`."""
+    """Return the namespace from `WW_NS`, or `ww` by default."""
     return os.environ.get("WW_NS") or DEFAULT_NAMESPACE
 
 
 def usual_peers() -> list[str]:
-    """The node addresses in `WW_PEERS`, separated by blanks."""
+    """Return the node addresses from `WW_PEERS`, which is a space-separated list."""
     return os.environ.get("WW_PEERS", "").split()
 
 

@@ -1,1 +1,1 @@
-"""The node side of the core: its processes, their sessions, and its services for other nodes."""
+"""The host side of a node: its processes, their sessions, and the services that it offers to other nodes."""

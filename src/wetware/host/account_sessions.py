@@ -32,7 +32,10 @@ if TYPE_CHECKING:
 __all__ = ["AccountSessions"]
 
 MAX_TRACKED_ACCOUNTS: Final = 100_000
-"""How many recently active accounts a policy change can revoke, in addition to those the policy lists."""
+"""The maximum number of recently active accounts that are tracked so that a policy change can revoke them.
+
+Accounts that the policy lists can always be revoked.
+"""
 
 
 class AccountSessions:
@@ -120,7 +123,10 @@ class AccountSessions:
                 extension.policy_changed(previous)
 
     def blob_rights(self, account: str) -> BlobRights:
-        """Return an account's current rights to blobs. If it may not log in, it can read only its own."""
+        """Return an account's current rights to blobs.
+
+        An account that may not log in can read only its own blobs.
+        """
         try:
             return BlobRights.of(account, self._policy.decide(PeerId.parse(account)))
         except WetwareError:

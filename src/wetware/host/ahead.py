@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["Ahead"]
+__all__ = ["PrestartedProcesses"]
 
 DEFAULT_STANDBY: Final = 2
 IDLE_TIMEOUT_SECONDS: Final = 10.0
@@ -54,7 +54,7 @@ class _BlockingInput:
         """Do nothing: there is nothing to release."""
 
 
-class Ahead:
+class PrestartedProcesses:
     """The pre-started processes of one scheduler.
 
     Args:
@@ -65,12 +65,12 @@ class Ahead:
     def __init__(self, scheduler: Scheduler, standby: int = 0) -> None:
         self._scheduler = scheduler
         self._standby = standby
-        self._begun: list[Fiber] = []  # oldest first
+        self._prestarted: list[Fiber] = []  # oldest first
         self._ending: set[Fiber] = set()
-        self._last: tuple[Program, int, str] | None = None
-        self._idle: asyncio.TimerHandle | None = None
+        self._last_request: tuple[Program, int, str] | None = None
+        self._idle_timer: asyncio.TimerHandle | None = None
         self._last_requested_at = 0.0  # when a process was last requested
-        self._empty: asyncio.Event | None = None
+        self._all_ended: asyncio.Event | None = None
 
     def fiber(
         self,
@@ -83,18 +83,18 @@ class Ahead:
         """Return the fiber for a new process: a matching pre-started one, or else a new one."""
         if program.reads_first and wasi is not None and wasi.is_only(process.name):
             wanted = program, limits.memory, process.name
-            if wanted == self._last:
-                found = next((fiber for fiber in self._begun if fiber.state == "waiting"), None)
+            if wanted == self._last_request:
+                found = next((fiber for fiber in self._prestarted if fiber.state == "waiting"), None)
                 if found is not None:
-                    self._begun.remove(found)
+                    self._prestarted.remove(found)
             else:
                 found = None
                 self._end_all()
-            if wanted == self._last or self._standby:  # a single request does not predict another
+            if wanted == self._last_request or self._standby:  # a single request does not predict another
                 # Refill only after the snippet has started, or the refilling thread would delay it. Use a
                 # timer: `call_soon` would make the loop look busy, which sends the snippet to another thread.
                 asyncio.get_running_loop().call_later(0, self._refill, *wanted)
-            self._last = wanted
+            self._last_request = wanted
             if found is not None:
                 found.adopt(limits, *streams, wasi, process)
                 return found
@@ -103,7 +103,7 @@ class Ahead:
     @property
     def ready(self) -> int:
         """The number of processes that are ready to be adopted."""
-        return sum(fiber.state == "waiting" for fiber in self._begun)
+        return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
     def give_back(self, process: Process | None) -> None:
         """End the fiber of a process whose spawn failed after the fiber was assigned."""
@@ -115,51 +115,51 @@ class Ahead:
 
     def _refill(self, program: Program, memory: int, name: str) -> None:
         # The node is closing, or a different program was requested meanwhile.
-        if self._empty is not None or (program, memory, name) != self._last:
+        if self._all_ended is not None or (program, memory, name) != self._last_request:
             return
         loop = asyncio.get_running_loop()
         self._last_requested_at = loop.time()
-        if self._idle is None and not self._standby:
-            self._idle = loop.call_later(IDLE_TIMEOUT_SECONDS, self._expire_idle)
-        missing = max(DEFAULT_STANDBY, self._standby) - len(self._begun)
+        if self._idle_timer is None and not self._standby:
+            self._idle_timer = loop.call_later(IDLE_TIMEOUT_SECONDS, self._expire_idle)
+        missing = max(DEFAULT_STANDBY, self._standby) - len(self._prestarted)
         for _ in range(missing if self._standby else min(missing, 1)):
             nothing = _BlockingInput(), NULL, NULL
             begun = Fiber(self._scheduler, program, Limits(memory=memory), *nothing, WasiSetup((name,)), None)
-            self._begun.append(begun)
+            self._prestarted.append(begun)
             self._scheduler.begin_ahead(begun)
 
     def _expire_idle(self) -> None:
         """End the pre-started processes if none was requested for `IDLE_TIMEOUT_SECONDS`."""
         loop = asyncio.get_running_loop()
-        self._idle = None
+        self._idle_timer = None
         if (until := self._last_requested_at + IDLE_TIMEOUT_SECONDS) > loop.time():
-            self._idle = loop.call_at(until, self._expire_idle)
+            self._idle_timer = loop.call_at(until, self._expire_idle)
             return
-        self._last = None
+        self._last_request = None
         self._end_all()
 
     def _end(self, fiber: Fiber) -> None:
-        self._begun.remove(fiber)
+        self._prestarted.remove(fiber)
         self._ending.add(fiber)
         self._scheduler.end(fiber, Shutdown())
 
     def _end_all(self) -> None:
-        for fiber in list(self._begun):
+        for fiber in list(self._prestarted):
             self._end(fiber)
 
     def ended(self, fiber: Fiber) -> None:
         """Forget a pre-started process that ended without being adopted."""
-        if fiber in self._begun:  # it ended by itself, because it failed to start
-            self._begun.remove(fiber)
+        if fiber in self._prestarted:  # it ended by itself, because it failed to start
+            self._prestarted.remove(fiber)
         self._ending.discard(fiber)
-        if self._empty is not None and not self._ending:
-            self._empty.set()
+        if self._all_ended is not None and not self._ending:
+            self._all_ended.set()
 
     async def close(self) -> None:
         """End the pre-started processes, and wait until they have ended."""
-        if self._idle is not None:
-            self._idle.cancel()
-        self._empty = asyncio.Event()
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        self._all_ended = asyncio.Event()
         self._end_all()
         if self._ending:
-            await self._empty.wait()
+            await self._all_ended.wait()

@@ -37,7 +37,7 @@ class NothingOfferedError(BrokenError):
 
 
 class Offer:
-    """The offer of one process.
+    """Holds the capability that one process offers, and the callers that are waiting for it.
 
     Attributes:
         capability: the offered capability, or None if there is none yet.

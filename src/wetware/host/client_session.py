@@ -126,7 +126,7 @@ class ClientSession:
             self._holders[process] = holders + 1
 
     def process_dropped(self, process: Process) -> None:
-        """Drop a reference to a process. Kill it if neither it nor an executor is still referenced."""
+        """Drop a reference to a process. Kill the process if no references to it or to an executor remain."""
         holders = self._holders.get(process)
         if holders is not None:
             self._holders[process] = holders - 1

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["PEERING", "ClusterPeers"]
 
 PEERING = "peering"
-"""The name of the session's peering, and of its grant in policies."""
+"""The name of the `Peering` capability in sessions and in policy grants."""
 
 
 class ClusterPeers:
@@ -51,7 +51,10 @@ class ClusterPeers:
         return Peering(await self._extra(peer, PEERING))
 
     async def relay(self, peer: PeerId) -> Relay:
-        """Return the `Relay` for subscribing to another node's topics. Raises like `peering`."""
+        """Return the `Relay` for subscribing to another node's topics.
+
+        Raises the same errors as `peering`.
+        """
         return Relay(await self._extra(peer, RELAY))
 
     async def _extra(self, peer: PeerId, name: str) -> Hook | None:

@@ -19,7 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, LimitError, LocalError
-from wetware.host.ahead import Ahead
+from wetware.host.ahead import PrestartedProcesses
 from wetware.host.heap import Heap
 from wetware.host.process import Process
 from wetware.host.process_streams import Cleaner, ProcessStreams, new_channel
@@ -111,7 +111,7 @@ class Executor:
         self.table = ProcessTable(max_processes=max_processes or default_max_processes())
         self.memory = NodeMemory(default_memory() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
-        self._ahead = Ahead(self._scheduler, standby)
+        self._ahead = PrestartedProcesses(self._scheduler, standby)
         self._heap = Heap(engine.rest)
         self._workers: Workers | None = None
         self._stimuli: deque[Stimulus] = deque()
@@ -125,7 +125,7 @@ class Executor:
         """Creates the capability for a process. Set by the node."""
         self.deliver: Callable[[Process, bool], None] = _no_event_handler
         """Calls a guest's own handler to pause (True) or resume (False). Set by `Guests`."""
-        self.ended_for: Callable[[Entry, Hashable, ExitReason], None] = _no_remote_links
+        self.on_linked_exit: Callable[[Entry, Hashable, ExitReason], None] = _no_remote_links
         """Called when a process that is linked to a remote one ends. Set by `Links`."""
 
     # --- spawning ---
@@ -171,7 +171,7 @@ class Executor:
             outputs.append(self._streams.output(plan.get("stdout", "inherit"), 1, writer))
             outputs.append(self._streams.output(plan.get("stderr", "inherit"), 2, writer))
             process = Process(self, plan, stdin, outputs[0], outputs[1], channel)
-            process.above = self._usages_above(plan)
+            process.above = self._ancestor_usages(plan)
             fiber = self._fiber(process, plan, limits, (stdin, outputs[0], outputs[1]))
             fiber.committed, fiber.counted = committed, counted
             capabilities = plan.get("capabilities")
@@ -214,11 +214,11 @@ class Executor:
             channel.offer(partial(connect, process))
         return process
 
-    def _usages_above(self, plan: SpawnPlan) -> tuple[Usage, ...]:
-        """Return the `Usage` objects that a new process counts toward, besides its own.
+    def _ancestor_usages(self, plan: SpawnPlan) -> tuple[Usage, ...]:
+        """Return the additional `Usage` objects that a new process's resource use is added to.
 
-        These are the one that the spawner passed, those of the parent, and those of the process that
-        requested the spawn, which may differ from the parent.
+        These are the `Usage` that the spawner passed, the parent's, and the requesting process's. The
+        requesting process may differ from the parent.
         """
         given, parent, by = plan.get("usage"), plan.get("parent"), plan.get("by")
         if given is None and by is None and (parent is None or parent == INIT_PID):
@@ -279,7 +279,7 @@ class Executor:
             self.memory.reserve(fiber.budgets, -fiber.reserved)
 
     def _open_files(self, spawn: Spawn, outputs: Sequence[Output]) -> None:
-        """Open the output files, checking the spawn first so that a refused one changes no file."""
+        """Open the output files. The spawn is validated first, so that a refused spawn modifies no file."""
         self.table.check(spawn)
         files = [output for output in outputs if type(output) is FileOutput]
         for file in files:
@@ -367,7 +367,7 @@ class Executor:
             elif kind is DeliverPause or kind is DeliverResume:
                 self.deliver(_process(item.entry), kind is DeliverPause)
             elif kind is EndForeign:
-                self.ended_for(item.entry, item.peer, item.reason)
+                self.on_linked_exit(item.entry, item.peer, item.reason)
             else:  # pragma: no cover - the list is exhaustive
                 raise RuntimeError(f"unhandled instruction {item!r}")
 

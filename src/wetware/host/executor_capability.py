@@ -33,7 +33,7 @@ from wetware.host.process_capability import ProcessFacade, own_process
 from wetware.host.spawn_limits import limits_of
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
-from wetware.services.volumes import wanted
+from wetware.services.volumes import requested_volumes
 from wetware.spawn.process_info import info_fields
 from wetware.spawn.wire import arguments_of, session_arguments
 from wetware.wasm.limits import DEFAULT
@@ -61,9 +61,9 @@ __all__ = ["ExecutorFacade", "ProcessFacade", "own_process"]
 SESSION_POLL_INTERVAL_SECONDS: Final = 0.02
 """How often to check whether a Go middleware program has requested its session."""
 MAX_SESSION_POLLS: Final = 250
-"""After this many checks, a program that never requests its session stops delaying the next one."""
+"""The maximum number of checks for a session request. After that, the next program starts anyway."""
 SHORT_RUN_SECONDS: Final = 0.25
-"""The time within which a short run ends, even on a busy machine (`SpawnRequest.soon`)."""
+"""How long a spawn with `SpawnRequest.soon` waits for the process to exit before it returns a handle."""
 MAX_CONCURRENT_FETCHES: Final = 4
 """The maximum number of programs that one holder can have this node fetch concurrently."""
 
@@ -80,7 +80,7 @@ class ExecutorFacade(Executor_Server):
     """
 
     __slots__ = (
-        *("_fetching", "_guests", "_loading", "_starting"),
+        *("_fetch_slots", "_guests", "_load_slots", "_start_lock"),
         *("account", "client_session", "root", "tenant", "whole"),
     )
 
@@ -96,9 +96,9 @@ class ExecutorFacade(Executor_Server):
     ) -> None:
         self.tenant = tenant
         self._guests = guests
-        self._loading = asyncio.Semaphore(1)
-        self._starting = asyncio.Lock()
-        self._fetching = asyncio.Semaphore(MAX_CONCURRENT_FETCHES)
+        self._load_slots = asyncio.Semaphore(1)
+        self._start_lock = asyncio.Lock()
+        self._fetch_slots = asyncio.Semaphore(MAX_CONCURRENT_FETCHES)
         self.root = root
         self.whole = whole or (root is None and client_session is None)
         self.client_session = client_session
@@ -120,9 +120,9 @@ class ExecutorFacade(Executor_Server):
         if isinstance(source, Cid) and (ready := self._guests.loader.loaded(source)) is not None:
             return ready
         if isinstance(source, Cid) and not self._guests.loader.has(source):
-            async with self._fetching:
+            async with self._fetch_slots:
                 source = await self._guests.remote_nodes.fetch(source, elsewhere)
-        async with self._loading:
+        async with self._load_slots:
             if self.root is not None or self.client_session is not None:
                 from_elsewhere.set(True)
             if isinstance(source, Cid):
@@ -178,28 +178,28 @@ class ExecutorFacade(Executor_Server):
     async def exec(
         self, *, session: Session, bytecode: Any, ppid: int, args: Sequence[str], context: Any
     ) -> Any:
-        return {"process": await self._begin(bytes(bytecode), session, ppid, args)}
+        return {"process": await self._start_uncancellable(bytes(bytecode), session, ppid, args)}
 
     async def exec_cached(
         self, *, session: Session, cid: Any, ppid: int, args: Sequence[str], context: Any
     ) -> Any:
-        return {"process": await self._begin(Cid(bytes(cid)), session, ppid, args)}
+        return {"process": await self._start_uncancellable(Cid(bytes(cid)), session, ppid, args)}
 
-    async def _begin(
+    async def _start_uncancellable(
         self, source: bytes | Cid, session: Session, ppid: int, args: Sequence[str]
     ) -> ProcessFacade:
         """Start a process even if the call is cancelled: Go middleware guests cancel it immediately."""
 
         async def begin() -> ProcessFacade:
             program = await self._load(source)
-            isolated = await self._isolated(program, asked=False)
+            isolated = await self._isolation_code(program, asked=False)
             if self.root is None or not self.root.numbered:
                 return self._start(program, isolated, session, ppid, args)
-            await self._starting.acquire()
+            await self._start_lock.acquire()
             try:
                 started = self._start(program, isolated, session, ppid, args)
             except BaseException:
-                self._starting.release()
+                self._start_lock.release()
                 raise
             self._guests.task(self._await_session(started.process))
             return started
@@ -223,9 +223,9 @@ class ExecutorFacade(Executor_Server):
                     break
                 await asyncio.sleep(SESSION_POLL_INTERVAL_SECONDS)
         finally:
-            self._starting.release()
+            self._start_lock.release()
 
-    async def _isolated(self, program: Program, *, asked: bool) -> WorkerCode | None:
+    async def _isolation_code(self, program: Program, *, asked: bool) -> WorkerCode | None:
         """Return a program's code for workers, or None if the process does not need isolation.
 
         The children of an isolated process are isolated too. Otherwise it could escape by spawning one.
@@ -309,8 +309,8 @@ class ExecutorFacade(Executor_Server):
             if under is None:
                 raise LocalError("the parent is a process of another node; link to it instead")
             parent = under
-        volumes = await wanted(request.dirs)
-        isolated = await self._isolated(program, asked=request.isolated)
+        volumes = await requested_volumes(request.dirs)
+        isolated = await self._isolation_code(program, asked=request.isolated)
         plan: SpawnPlan = {
             **cast("SpawnPlan", arguments_of(request, guests.inherited(self.root))),
             "program": program,
@@ -360,16 +360,16 @@ class ExecutorFacade(Executor_Server):
         return {"capability": await self.remote_nodes.introduce(process)}
 
     # --- saved sessions ---
-    def _states(self) -> Any:
+    def _session_states(self) -> Any:
         """Return the account's session states. Raises `FailedError` if the holder is not an account."""
         self.check()
         held = self.client_session
         if held is None or held.account is None or self._guests.states is None:
-            raise FailedError("only accounts can save and resume sessions; their programs cannot")
+            raise FailedError("programs cannot save or resume sessions: only a logged-in account can")
         return self._guests.states(str(held.account), held.blobs)
 
     async def rest(self, *, process: ProcessClient, context: Any) -> Any:
-        states, found = self._states(), await own_process(process, self._guests.executor)
+        states, found = self._session_states(), await own_process(process, self._guests.executor)
         if found is None or not self.visible(found.entry):
             raise LocalError(
                 "cannot snapshot the process: it is on another node, or not visible to this session"
@@ -377,7 +377,7 @@ class ExecutorFacade(Executor_Server):
         return {"state": await states.at_rest(found)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
-        return {"state": await self._states().saved(bytes(cid))}
+        return {"state": await self._session_states().saved(bytes(cid))}
 
     async def _resumed_program(self, request: SpawnRequest) -> Program:
         """Return the program that resumes from the request's saved state."""

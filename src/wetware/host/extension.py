@@ -113,14 +113,14 @@ class Extension:
         return capability
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
-        """Return the capability with which a method of `Peering` answers, or None if it is not this one's."""
+        """Return the result of a `Peering` method, or None if this feature does not handle the method."""
         return None
 
     def revoke(self, account: PeerId, reason: str) -> None:
         """Make every capability that an account got from this feature fail with `reason`."""
 
     def start_process(self, plan: SpawnPlan) -> Process | None:
-        """Start a process that was requested over RPC, or return None to leave it to the executor."""
+        """Start a process that was requested over RPC, or return None to let the executor start it."""
         return None
 
     # --- in a cluster ---
@@ -128,7 +128,10 @@ class Extension:
         """Prepare to join a cluster. This runs before the first heartbeat and the first login."""
 
     def joined(self) -> contextlib.AbstractAsyncContextManager[object]:
-        """Return a context that the node enters once it is a member, and exits first when it leaves."""
+        """Return a context manager that is active while the node is a cluster member.
+
+        The node enters it after joining, and exits it as the first step of leaving.
+        """
         return contextlib.nullcontext()
 
     def metadata(self) -> Sequence[str]:

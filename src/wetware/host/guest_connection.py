@@ -67,15 +67,15 @@ GUEST_OPTIONS = Options(
     tail_calls=False,  # Go middleware guests do not support them
 )
 
-_REQUESTS: Final = frozenset(methods(Requester, "get", "post", "request"))
-_UNCOUNTED: Final = frozenset({Terminal._id, ProcessInit._id, Requester._id, ByteSource._id})  # noqa: SLF001 - of generated classes
+_HTTP_REQUEST_METHODS: Final = frozenset(methods(Requester, "get", "post", "request"))
+_UNCOUNTED_INTERFACES: Final = frozenset({Terminal._id, ProcessInit._id, Requester._id, ByteSource._id})  # noqa: SLF001 - of generated classes
 """Interfaces that do not count as capability calls: the bootstrap object's, and those of HTTP requests."""
 
 PAUSE_GRACE_SECONDS = 1.0
 """The time that a guest's own handler has to pause the guest."""
 
 SEND_MARGIN_BYTES = 1 << 20
-"""Allowance beyond `send_bytes` for the last response that was admitted."""
+"""How far the unsent bytes may exceed `send_bytes`, so that the last admitted response still fits."""
 
 
 class GuestConnection:
@@ -137,34 +137,36 @@ class GuestConnection:
         self._pause_delivered = False  # whether the last event delivered was a pause
         self._grace: asyncio.TimerHandle | None = None  # suspends a guest that does not pause itself
         self._backpressured = False  # whether the channel is paused by backpressure from the connection
-        channel.receive(self._arrived, self._ended)
+        channel.receive(self._on_guest_data, self._ended)
 
     # --- bytes ---
-    def _arrived(self, content: bytes) -> None:
+    def _on_guest_data(self, content: bytes) -> None:
         for usage in self._usages:
             usage.bytes += len(content)
         pipe = self._pipe
         if pipe is None:
-            self._connection, pipe = self._vat.pipe(self._put, self._changed, offer=Bootstrap(self))
+            self._connection, pipe = self._vat.pipe(
+                self._write_to_guest, self._on_pipe_changed, offer=Bootstrap(self)
+            )
             self._connection.trace(self._trace)
-            self._connection.link.peer.connection.answers.watch = self._count
+            self._connection.link.peer.connection.answers.watch = self._count_call
             self._pipe = pipe
         if not pipe.give(content) and not pipe.at_end:
             self._backpressured = True
             self._channel.pause()
 
-    def _put(self, content: bytes | bytearray) -> bool:
-        """Write bytes to the channel. Return False if the guest must read some before it gets more."""
+    def _write_to_guest(self, content: bytes | bytearray) -> bool:
+        """Write bytes to the channel. Return False if the guest's buffer is full."""
         for usage in self._usages:
             usage.bytes += len(content)
         return self._closed or self._channel.feed(content) or not self._channel.on_room(self._on_writable)
 
-    def _count(self, interface_id: int, method_id: int) -> None:
+    def _count_call(self, interface_id: int, method_id: int) -> None:
         """Count a call made by the guest."""
-        if (interface_id, method_id) in _REQUESTS:
+        if (interface_id, method_id) in _HTTP_REQUEST_METHODS:
             for usage in self._usages:
                 usage.requests += 1
-        elif interface_id not in _UNCOUNTED:
+        elif interface_id not in _UNCOUNTED_INTERFACES:
             for usage in self._usages:
                 usage.calls += 1
 
@@ -172,7 +174,7 @@ class GuestConnection:
         if self._pipe is not None:
             self._pipe.relieve()
 
-    def _changed(self) -> None:
+    def _on_pipe_changed(self) -> None:
         """Called when the connection accepts bytes again, has more to send, or has ended."""
         pipe = self._pipe
         if pipe is None or self._closed:
@@ -181,8 +183,8 @@ class GuestConnection:
             self._end()
         elif pipe.waiting > GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES:
             # The excess consists of rejections and echoes of unknown messages, which no other limit counts.
-            self._exceeded(Limit("send_bytes", pipe.waiting, GUEST_OPTIONS.limits.send_bytes))
-            pipe.kill("the guest does not read")
+            self._kill_for_limit(Limit("send_bytes", pipe.waiting, GUEST_OPTIONS.limits.send_bytes))
+            pipe.kill("the guest has stopped reading from its connection")
         elif self._backpressured and pipe.open_to_read:
             self._backpressured = False
             self._channel.resume()
@@ -206,9 +208,9 @@ class GuestConnection:
         if self._connection is not None:
             error = self._connection.link.peer.connection.exceeded
             if error is not None:
-                self._exceeded(Limit(error.limit, error.used, error.allowed))
+                self._kill_for_limit(Limit(error.limit, error.used, error.allowed))
 
-    def _exceeded(self, limit: Limit) -> None:
+    def _kill_for_limit(self, limit: Limit) -> None:
         self.process.executor.apply(Kill(self.process.entry, limit))
 
     # --- what the guest offers ---

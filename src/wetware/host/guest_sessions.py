@@ -35,7 +35,7 @@ from wetware.schema.process_capnp import ExitReason
 from wetware.schema.questions_capnp import Asking
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
-from wetware.services.volumes import InUse
+from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.asking import ASKING, follow
 from wetware.spawn.process_info import reason_fields
 from wetware.wasm.streams.outputs import Borrowed
@@ -56,22 +56,22 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.loading.loader import Loader
 
-__all__ = ["Guests", "Runs"]
+__all__ = ["Guests", "TaskStarter"]
 
 T = TypeVar("T")
 
 log: Final = logging.getLogger("wetware.services")
 
 MAX_REMEMBERED_ACCOUNTS = 8
-"""All accounts together retain at most this many times `REMEMBERED` exited processes."""
-REMEMBERED = 32
+"""The node-wide limit on retained exited processes, as a multiple of the per-account limit."""
+MAX_EXITED_PER_ACCOUNT = 32
 """The number of exited detached processes per account whose exit reason and output are retained."""
 
-Runs = Callable[[Callable[[], Coroutine[Any, Any, None]]], asyncio.Task[None]]
+TaskStarter = Callable[[Callable[[], Coroutine[Any, Any, None]]], asyncio.Task[None]]
 """Runs a coroutine function in a task that is cancelled when `Guests` closes."""
 
 
-async def _hold(_held: Sequence[VolumeServer], process: Process) -> None:
+async def _hold_volumes(_held: Sequence[VolumeServer], process: Process) -> None:
     """Keep reference-counted volumes alive until a process has ended."""
     await process.monitor()
 
@@ -117,7 +117,7 @@ class Guests:
         self._client_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._detached: dict[int, tuple[Process, Owner | None]] = {}
-        self._in_use = InUse()
+        self._in_use = DirectoriesInUse()
         executor.deliver = self._deliver
 
     # --- sessions ---
@@ -221,7 +221,7 @@ class Guests:
         detached: bool = False,
         volumes: Sequence[tuple[str, VolumeServer]] = (),
     ) -> Process:
-        """Spawn a process for the holder of `view`, with the grants of the plan and these volumes."""
+        """Spawn a process for the holder of `view`, with the plan's capabilities and the given volumes."""
         client_session = view.client_session
         plan["by"] = view.by
         if client_session is not None:
@@ -248,7 +248,7 @@ class Guests:
         # For a web application, `process` is the leader, which outlives the request workers.
         self._in_use.given(process, dirs)
         if held := [volume for _, volume in volumes if volume.HELD]:
-            self._run(partial(_hold, held, process))
+            self._run(partial(_hold_volumes, held, process))
         if client_session is not None:
             client_session.spawned(process, detached=detached)
             if detached:
@@ -275,12 +275,15 @@ class Guests:
         self._run(follow_until_exit)
 
     def _remember(self, process: Process, owner: Owner | None) -> None:
-        """Retain a detached process's exit reason and output after it ends, and evict the oldest ones."""
+        """Retain a detached process's exit reason and output, and evict the oldest retained processes."""
         detached = self._detached
         detached[process.pid] = process, owner
         ended = [pid for pid, (kept, _) in detached.items() if not kept.entry.live]
         own = [pid for pid in ended if detached[pid][1] is owner]
-        for pid in {*own[:-REMEMBERED], *ended[: -REMEMBERED * MAX_REMEMBERED_ACCOUNTS]}:
+        for pid in {
+            *own[:-MAX_EXITED_PER_ACCOUNT],
+            *ended[: -MAX_EXITED_PER_ACCOUNT * MAX_REMEMBERED_ACCOUNTS],
+        }:
             del detached[pid]
 
     def remembered(self, pid: int) -> Process | None:
@@ -288,7 +291,7 @@ class Guests:
         return self._detached.get(pid, (None, None))[0]
 
     def owner_of(self, entry: Entry) -> Owner | None:
-        """Return the account of a live process, or of a detached one that is remembered."""
+        """Return the account that owns a live process or a retained detached process."""
         process, owner = self._detached.get(entry.pid, (None, None))
         return owner if process is not None and process.entry is entry else entry.owner
 

@@ -51,7 +51,7 @@ __all__ = ["NodeHandoffs", "offered_by_handoff"]
 
 CONNECT_TIMEOUT_SECONDS: Final = 3.0
 RETRY_INTERVAL_SECONDS: Final = 10.0
-"""How long after a failed attempt a host is not dialled for a handoff."""
+"""How long to wait after a failed connection attempt before dialling the same host for another handoff."""
 
 
 class NodeHandoffs(GiverNetwork):
@@ -88,7 +88,7 @@ class NodeHandoffs(GiverNetwork):
 
     # --- authority ---
     def allows_giver(self, giver: bytes) -> bool:
-        """Return whether an account may log in here, and is more than a tenant."""
+        """Return whether an account may hand off capabilities. Tenants and denied accounts may not."""
         grant = self._grant(giver)
         return grant is not None and (not grant.tenant or "exec" in grant)
 
@@ -112,7 +112,7 @@ class NodeHandoffs(GiverNetwork):
         return end.connection.limits is GUEST_OPTIONS.limits or end.transferable
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:
-        """Return a proxy for `cap` that ends when `giver` is revoked here; None if there are too many."""
+        """Return a proxy for `cap` that breaks when `giver` is revoked, or None at the proxy limit."""
         return self._delegations.delegate(cap, giver)
 
     def accepted(self, cap: Cap, giver: bytes) -> None:
@@ -121,7 +121,7 @@ class NodeHandoffs(GiverNetwork):
             self._givers[cap] = giver
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        """Break the capabilities that an account has handed off from this node, or to it."""
+        """Break the capabilities that an account has handed off from this node or to this node."""
         self._delegations.revoke(account.binary, reason)
         for cap in [cap for cap, giver in self._givers.items() if giver == account.binary]:
             del self._givers[cap]
@@ -143,7 +143,7 @@ class NodeHandoffs(GiverNetwork):
         )
 
     def resumed(self, old: ImportCap) -> None:
-        """Pass the giver of an import on to the import that has replaced it."""
+        """Record that the import that replaced `old` after a reconnection has the same giver."""
         if (giver := self._givers.get(old)) is not None:
             self.accepted(old.resolved(), giver)
 
@@ -194,10 +194,11 @@ def _class_allows_handoff(kind: type[ServerBase]) -> bool:
 
 
 async def offered_by_handoff(process: Process, host: bytes) -> Client | None:
-    """Request the capability that a process offers through its holder, which hands it off to this node.
+    """Obtain the capability that a process offers, by three-party handoff from the process's holder.
 
     Returns:
-        The capability if it now leads directly to `host`. None if not, for example because a vat is old.
+        The capability if it is now connected directly to `host`. Otherwise None, for example if one of the
+            nodes is too old for handoff.
     """
     holder = _peer_of(process)
     if holder is None or holder == host:
@@ -215,7 +216,7 @@ async def offered_by_handoff(process: Process, host: bytes) -> Client | None:
 
 
 def _peer_of(client: Client) -> bytes | None:
-    """Return the peer that calls on a capability are sent to; None unless it is a node or a client."""
+    """Return the id of the node or client that receives a capability's calls, or None if there is none."""
     hook = hook_of(client)
     end = None if hook is None else hook.resolved()
     if not isinstance(end, Cap) or end.connection is None or end.connection.handoff is None:

@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 
     from wetware.host.executor import Executor
     from wetware.host.executor_capability import ProcessFacade
-    from wetware.host.guest_sessions import Runs
+    from wetware.host.guest_sessions import TaskStarter
     from wetware.host.process import Process
     from wetware.host.remote_nodes import RemoteNodes
     from wetware.process.entry import Entry
@@ -121,16 +121,16 @@ class _LocalHalf:
 class Links:
     """This node's halves of all cross-node links."""
 
-    def __init__(self, executor: Executor, remote_nodes: RemoteNodes, run: Runs) -> None:
+    def __init__(self, executor: Executor, remote_nodes: RemoteNodes, run: TaskStarter) -> None:
         self._executor = executor
         self._remote_nodes = remote_nodes
         self._run = run
         self._pairs: Pairs[Pair, _Request] = Pairs()
-        self._kept: dict[ForeignProcess, dict[Entry, _LocalHalf]] = {}
+        self._local_halves: dict[ForeignProcess, dict[Entry, _LocalHalf]] = {}
         self._request_locks: weakref.WeakValueDictionary[tuple[Process, bytes, bytes], asyncio.Lock] = (
             weakref.WeakValueDictionary()
         )
-        executor.ended_for = self._ended_for
+        executor.on_linked_exit = self._on_linked_exit
 
     # --- local requests ---
     async def link(self, mine: ProcessFacade, other: ProcessClient) -> None:
@@ -140,7 +140,7 @@ class Links:
             RemoteError: the other capability is not a process of the cluster, or its node refuses.
             LimitError: one of the two processes has too many links.
         """
-        await self._ask(mine, other, linked=True)
+        await self._request_link_change(mine, other, linked=True)
 
     async def unlink(self, mine: ProcessFacade, other: ProcessClient) -> None:
         """Remove a link. Once this returns, neither process's exit affects the other.
@@ -149,9 +149,9 @@ class Links:
             RemoteError: as for `link`; or the other node is lost, which ends both processes if they were
                 linked.
         """
-        await self._ask(mine, other, linked=False)
+        await self._request_link_change(mine, other, linked=False)
 
-    async def _ask(self, mine: ProcessFacade, other: ProcessClient, *, linked: bool) -> None:
+    async def _request_link_change(self, mine: ProcessFacade, other: ProcessClient, *, linked: bool) -> None:
         process, by = mine.process, mine.by
         if by is not None and not by.live:
             return  # requests from an ending process have no effect
@@ -176,7 +176,7 @@ class Links:
 
     async def _send_request(self, process: Process, peer: PeerId, reference: bytes, *, linked: bool) -> None:
         peering = await self._remote_nodes.cluster.peering(peer)
-        if self.decides(peer):
+        if self.is_coordinator_for(peer):
             theirs = await peering.process(reference=reference)
             name = ForeignProcess(peer.text, theirs.id, theirs.pid)
             await self.decide(process, name, theirs.end, linked=linked)
@@ -185,7 +185,7 @@ class Links:
             await peering.decide(reference=reference, linked=linked, id=process.id, pid=process.pid, end=end)
 
     def _resolve_local(self, node: bytes, reference: bytes) -> ProcessFacade | None:
-        """Return the local process if a capability that came via other nodes leads back here, else None."""
+        """Return the local process that an address refers to, or None if the address is on another node."""
         cluster = self._remote_nodes.cluster_peers
         if cluster is None or not node:
             raise UnimplementedError("cannot link processes on nodes that are not in the same cluster")
@@ -197,7 +197,7 @@ class Links:
         return found
 
     # --- as the coordinator ---
-    def decides(self, peer: PeerId) -> bool:
+    def is_coordinator_for(self, peer: PeerId) -> bool:
         """Return whether this node coordinates the links with processes on `peer`."""
         return self._remote_nodes.cluster.me.binary < peer.binary
 
@@ -216,9 +216,9 @@ class Links:
         for instruction in instructions:
             match instruction:
                 case Join(pair, request):
-                    self._begin_join(pair, request)
+                    self._start_linking(pair, request)
                 case Part((entry, name) as pair):
-                    self._begin_part(pair, self._kept[name][entry].theirs)
+                    self._start_unlinking(pair, self._local_halves[name][entry].theirs)
                 case Undo((entry, name)):
                     self._undo(entry, name)
                 case End((entry, name)):
@@ -233,13 +233,13 @@ class Links:
                     else:
                         request.answer.set_exception(error)
 
-    def _begin_join(self, pair: Pair, request: _Request) -> None:
-        self._run(lambda: self._join(pair, request.process, request.end))
+    def _start_linking(self, pair: Pair, request: _Request) -> None:
+        self._run(lambda: self._link_pair(pair, request.process, request.end))
 
-    def _begin_part(self, pair: Pair, half: Half | None) -> None:
-        self._run(lambda: self._part(pair, half))
+    def _start_unlinking(self, pair: Pair, half: Half | None) -> None:
+        self._run(lambda: self._unlink_pair(pair, half))
 
-    async def _join(self, pair: Pair, process: Process, end: LinkEnd) -> None:
+    async def _link_pair(self, pair: Pair, process: Process, end: LinkEnd) -> None:
         entry, name = pair
         try:
             self._executor.apply(LinkForeign(entry, name))
@@ -254,7 +254,7 @@ class Links:
                 self._pairs.done(pair, stands=self._start_watching(entry, name, half, theirs=half))
             )
 
-    async def _part(self, pair: Pair, half: Half | None) -> None:
+    async def _unlink_pair(self, pair: Pair, half: Half | None) -> None:
         try:
             if half is not None:
                 await half.undo()
@@ -267,7 +267,10 @@ class Links:
 
     # --- when the other node coordinates ---
     def make(self, process: Process, name: ForeignProcess, witness: Witness) -> _HalfServer:
-        """Create this node's half of a link. Raises `LimitError` ("links", "monitors")."""
+        """Create this node's half of a link.
+
+        Raises `LimitError` if the process has too many links or monitors.
+        """
         half = _HalfServer(self, process, name)
         try:
             self._executor.apply(LinkForeign(process.entry, name))
@@ -277,9 +280,9 @@ class Links:
         self._start_watching(process.entry, name, witness, ours=half)
         return half
 
-    def undone(self, entry: Entry, name: ForeignProcess, half: _HalfServer) -> None:
+    def remove_half(self, entry: Entry, name: ForeignProcess, half: _HalfServer) -> None:
         """Remove this node's half, unless a newer half has replaced it."""
-        kept = self._kept.get(name, {}).get(entry)
+        kept = self._local_halves.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
             self._undo(entry, name)
 
@@ -298,7 +301,7 @@ class Links:
             return False
         self._stop_watching(entry, name)
         watch = self._run(lambda: self._watch(name, witness))
-        self._kept.setdefault(name, {})[entry] = _LocalHalf(watch, theirs, ours)
+        self._local_halves.setdefault(name, {})[entry] = _LocalHalf(watch, theirs, ours)
         return True
 
     def _undo(self, entry: Entry, name: ForeignProcess) -> None:
@@ -306,12 +309,12 @@ class Links:
         self._stop_watching(entry, name)
 
     def _stop_watching(self, entry: Entry, name: ForeignProcess) -> None:
-        of_name = self._kept.get(name, {})
+        of_name = self._local_halves.get(name, {})
         kept = of_name.pop(entry, None)
         if kept is not None:
             kept.watch.cancel()
             if not of_name:
-                del self._kept[name]
+                del self._local_halves[name]
 
     async def _watch(self, name: ForeignProcess, witness: Witness) -> None:
         reason: ExitReason
@@ -323,13 +326,13 @@ class Links:
             log.warning("process %s cannot be watched, and counts as lost: %s", name, error)
             reason = NodeLost(name.node)
         me = asyncio.current_task()
-        for entry, kept in self._kept.pop(name, {}).items():
+        for entry, kept in self._local_halves.pop(name, {}).items():
             if kept.watch is not me:
                 kept.watch.cancel()
             self._pairs.over((entry, name))
         self._executor.apply(ForeignEnded(name, reason))
 
-    def _ended_for(self, entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
+    def _on_linked_exit(self, entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
         """Clean up after the exit of a process that was linked to a remote one.
 
         The other node learns of the exit from its witness.
@@ -368,7 +371,7 @@ class _HalfServer(_WitnessServer, Half_Server):
         self._name = name
 
     async def undo(self, *, context: Any) -> Any:
-        self._links.undone(self._process.entry, self._name, self)
+        self._links.remove_half(self._process.entry, self._name, self)
 
 
 class LinkEndServer(LinkEnd_Server):
@@ -382,7 +385,7 @@ class LinkEndServer(LinkEnd_Server):
         self._peer = peer
 
     async def link(self, *, id: int, pid: int, witness: Witness, context: Any) -> Any:  # noqa: A002 - the schema's name
-        if self._links.decides(self._peer):
+        if self._links.is_coordinator_for(self._peer):
             raise FailedError("protocol error: this node coordinates the links between the two nodes")
         name = ForeignProcess(self._peer.text, id, pid)
         return {"half": self._links.make(self._process, name, witness)}

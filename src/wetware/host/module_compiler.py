@@ -137,7 +137,7 @@ class _Compiler:
     def _end(self) -> None:
         self._ended = True
         if self._answer is not None and not self._answer.done():
-            self._answer.set_exception(BrokenError("the compiling process has ended"))
+            self._answer.set_exception(BrokenError("the compiler process ended before it returned a result"))
 
     async def close(self) -> None:
         self._process.kill()

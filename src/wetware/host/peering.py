@@ -60,7 +60,7 @@ class PeeringServer(Peering_Server):
         return {"cache": BytecodeFacade(self._guests.bytecode)}
 
     async def process(self, *, reference: Any, context: Any) -> Any:
-        process = self._addressed(reference).process
+        process = self._process_by_reference(reference).process
         end = LinkEndServer(self._guests.remote_nodes.links, process, self._peer)
         return {"id": process.id, "pid": process.pid, "end": end}
 
@@ -75,9 +75,9 @@ class PeeringServer(Peering_Server):
         context: Any,
     ) -> Any:
         links = self._guests.remote_nodes.links
-        if not links.decides(self._peer):
-            raise FailedError("it is the other node that decides about links between these two")
-        process = self._addressed(reference).process
+        if not links.is_coordinator_for(self._peer):
+            raise FailedError("protocol error: the calling node coordinates the links between the two nodes")
+        process = self._process_by_reference(reference).process
         await links.decide(process, ForeignProcess(self._peer.text, id, pid), end, linked=linked)
 
     async def offered(self, *, reference: Any, context: Any) -> Any:
@@ -91,18 +91,18 @@ class PeeringServer(Peering_Server):
         return {"source": NodeSource(self._guests.blobs, self._guests.bytecode)}
 
     async def store(self, *, context: Any) -> Any:
-        return {"member": self._of_extension("store", self._peer)}
+        return {"member": self._extension_capability("store", self._peer)}
 
     async def questions(self, *, account: Any, context: Any) -> Any:
-        return {"questions": self._of_extension("questions", PeerId(bytes(account)))}
+        return {"questions": self._extension_capability("questions", PeerId(bytes(account)))}
 
-    def _of_extension(self, method: str, account: PeerId) -> Server:
+    def _extension_capability(self, method: str, account: PeerId) -> Server:
         for extension in self._guests.extensions:
             if (found := extension.peer_capability(method, account)) is not None:
                 return found
         raise FailedError(f"this node runs without the feature {method!r}")
 
-    def _addressed(self, reference: Any) -> ProcessFacade:
+    def _process_by_reference(self, reference: Any) -> ProcessFacade:
         found = self._guests.remote_nodes.addressed(bytes(reference))
         if found is None:
             raise FailedError("no such process on this node, or it is no longer held")

@@ -152,7 +152,10 @@ class Process:
 
     @property
     def usage(self) -> Usage:
-        """The resource usage of the process and its descendants. Created on first use, before any child."""
+        """The resource usage of the process and its descendants.
+
+        The object is created on first access, which happens before the first child is spawned.
+        """
         if self._usage is None:
             self._usage = Usage()
             self._usage.begun(self.fiber)

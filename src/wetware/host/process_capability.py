@@ -28,25 +28,25 @@ class ProcessFacade(Process_Server):
         process: the underlying process.
     """
 
-    __slots__ = ("_view", "process")
+    __slots__ = ("_executor_facade", "process")
 
     SERIAL_STREAMS = False  # so that a process whose stdin is full can still be killed
 
     def __init__(self, view: ExecutorFacade, process: Process) -> None:
-        self._view = view
+        self._executor_facade = view
         self.process = process
         if view.client_session is not None:
             view.client_session.process_held(process)
 
     def released(self) -> None:
         """Notify the client session that this capability is no longer held."""
-        if self._view.client_session is not None:
-            self._view.client_session.process_dropped(self.process)
+        if self._executor_facade.client_session is not None:
+            self._executor_facade.client_session.process_dropped(self.process)
 
     @property
     def by(self) -> Entry | None:
         """The calling process, or None if the holder is not a local process."""
-        return self._view.by
+        return self._executor_facade.by
 
     async def wait(self, *, context: Any) -> Any:
         return {"exit_code": await self.process.wait()}
@@ -55,16 +55,16 @@ class ProcessFacade(Process_Server):
         self._apply(Kill(self.process.entry, by=self.by))
 
     async def link(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
-        theirs = await self._own(other)
+        theirs = await self._local_process(other)
         if theirs is None:
-            await self._view.remote_nodes.links.link(self, other)
+            await self._executor_facade.remote_nodes.links.link(self, other)
         else:
             self._apply(Link(self.process.entry, theirs.entry, self.by))
 
     async def unlink(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
-        theirs = await self._own(other)
+        theirs = await self._local_process(other)
         if theirs is None:
-            await self._view.remote_nodes.links.unlink(self, other)
+            await self._executor_facade.remote_nodes.links.unlink(self, other)
         else:
             self._apply(Unlink(self.process.entry, theirs.entry, self.by))
 
@@ -74,7 +74,7 @@ class ProcessFacade(Process_Server):
     async def unlink_local(self, *, other: int, context: Any) -> Any:
         entry = self.process.executor.table.find(other)
         # Unlinking a process that is not linked, or has ended, is not an error.
-        if entry is not None and self._view.visible(entry):
+        if entry is not None and self._executor_facade.visible(entry):
             self._apply(Unlink(self.process.entry, entry, self.by))
 
     async def monitor(self, *, context: Any) -> Any:
@@ -96,7 +96,7 @@ class ProcessFacade(Process_Server):
         return {"id": self.process.id}
 
     async def info(self, *, context: Any) -> Any:
-        return {"info": info_fields(self.process.info(), self._view.remote_nodes.name)}
+        return {"info": info_fields(self.process.info(), self._executor_facade.remote_nodes.name)}
 
     async def write_stdin(self, *, content: Any, context: Any) -> Any:
         if self.process.stdin is None:
@@ -124,23 +124,23 @@ class ProcessFacade(Process_Server):
         return {"content": content, "offset": at, "ended": ended}
 
     async def address(self, *, context: Any) -> Any:
-        self._view.check()
-        return self._view.remote_nodes.address_of(self)
+        self._executor_facade.check()
+        return self._executor_facade.remote_nodes.address_of(self)
 
     def _apply(self, stimulus: Any) -> None:
-        self._view.check()
+        self._executor_facade.check()
         self.process.executor.apply(stimulus)
 
-    async def _own(self, other: ProcessClient) -> Process | None:
+    async def _local_process(self, other: ProcessClient) -> Process | None:
         """Return the local process behind a capability, or None if it is remote or lost."""
-        self._view.check()
+        self._executor_facade.check()
         if not other:
             raise LocalError("cannot link to a null capability: pass a process")
         return await own_process(other, self.process.executor)
 
     def _by_pid(self, pid: int) -> Entry:
         entry = self.process.executor.table.find(pid)
-        if entry is None or pid == INIT_PID or not self._view.visible(entry):
+        if entry is None or pid == INIT_PID or not self._executor_facade.visible(entry):
             raise LocalError(f"process {pid} not found")
         return entry
 
@@ -159,5 +159,5 @@ async def own_process(capability: ProcessClient, executor: Executor) -> Process 
 
 async def _read(stream: Any, limit: int) -> bytes:
     if stream is None:
-        raise LocalError("this process was not spawned with that stream captured or piped")
+        raise LocalError("cannot read the output: the process was not spawned with it captured or piped")
     return bytes(await stream.read(min(limit, 1 << 20) or 1))

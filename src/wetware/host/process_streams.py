@@ -49,7 +49,9 @@ class ProcessStreams:
             return PipeInput()
         if spec == "inherit":
             if self._stdin is not None and not self._stdin.closed:
-                raise LocalError("another process has this program's stdin; only one can read it at a time")
+                raise LocalError(
+                    "another process is already reading this program's stdin; only one can read it at a time"
+                )
             self._stdin = InheritedInput()
             return self._stdin
         raise LocalError(f"invalid stdin {spec!r}; choose 'closed', 'inherit', 'pipe', or give bytes")

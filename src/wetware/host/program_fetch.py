@@ -49,7 +49,10 @@ MAX_HOLDERS_IN_ERROR: Final = 8
 
 
 class NotFoundAnywhereError(NotCachedError):
-    """The program is not cached here, and no holder supplied it. The message lists those that were tried."""
+    """The program is not cached on this node, and could not be fetched.
+
+    The message lists the holders tried.
+    """
 
 
 class Fetcher:
@@ -164,15 +167,15 @@ class _Fetch:
 
 
 class _Search:
-    """One search for a program: its holders, their claims, and the reasons why others failed."""
+    """One search for a program, which tracks its holders, their manifests, and each holder's failure."""
 
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
         self._cid = cid
         self._fetcher = fetcher
         self._claims: dict[bytes, list[Holder]] = {}  # manifest -> the holders that claim it
-        self._without_pieces: list[Holder] = []  # holders of the first version
+        self._legacy_holders: list[Holder] = []  # holders of the first version
         self._failures: dict[str, str] = {}  # holder name -> why it failed
-        self._oversized: LimitError | None = None
+        self._size_error: LimitError | None = None
 
     async def run(self, sources: list[BytecodeCache]) -> bytes:
         """Return the program, verified against its CID. Raises the same errors as `Fetcher.fetch`."""
@@ -186,18 +189,21 @@ class _Search:
             await ask_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_claim)
         content = content or await self._fetch_pieces() or await self._fetch_whole_from_any()
         if not content:
-            raise self._oversized or NotFoundAnywhereError(self._failure_message())
+            raise self._size_error or NotFoundAnywhereError(self._failure_message())
         return content
 
     async def _request_claim(self, holder: Holder) -> int:
-        """Request a holder's claim. Return the program's size, or 0 if there is no usable claim."""
+        """Request the program's manifest from a holder.
+
+        Return the program's size, or 0 if the request fails.
+        """
         patience = self._fetcher.patience
         try:
             async with asyncio.timeout(patience):
                 claim = bytes((await (await holder.source()).manifest(cid=self._cid.binary)).manifest)
             size = self._check_size(Manifest.parse(claim).size if claim else 0)
         except UnimplementedError:
-            self._without_pieces.append(holder)
+            self._legacy_holders.append(holder)
         except TimeoutError:
             self._failures[holder.name] = f"did not answer within {patience:g} s"
         except (NotCachedError, LimitError) as error:
@@ -215,13 +221,13 @@ class _Search:
         if not size:
             raise NotCachedError("does not have it")
         if size > max_bytes:
-            self._oversized = LimitError(
+            self._size_error = LimitError(
                 f"a program of {size} bytes is larger than this node accepts ({max_bytes})",
                 limit="module-bytes",
                 used=size,
                 allowed=max_bytes,
             )
-            raise self._oversized
+            raise self._size_error
         return size
 
     async def _fetch_small(self, held: BlobSource, size: int) -> bytes:
@@ -235,16 +241,16 @@ class _Search:
         return content if Cid.of(content) == self._cid else b""
 
     async def _fetch_pieces(self) -> bytes:
-        """Fetch from several holders in parallel, trying each claim in turn.
+        """Fetch the program from several holders in parallel, trying each distinct manifest in turn.
 
-        Return empty bytes if all fail.
+        Return empty bytes if all attempts fail.
         """
         fetcher = self._fetcher
         for claim, holders in self._claims.items():
-            place = _Memory(Manifest.parse(claim))
+            place = _MemoryDestination(Manifest.parse(claim))
             size = place.manifest.size
             transfer = Transfer(self._cid, place)
-            transfer.sought = True
+            transfer.search_finished = True
             for holder in holders:
                 transfer.offer(holder)
             await fetcher.budget.take(size)
@@ -258,13 +264,18 @@ class _Search:
                 why = "sent it too slowly"
             finally:
                 await fetcher.budget.give_back(size)
-            self._failures |= dict.fromkeys((holder.name for holder in holders), why) | transfer.story()
+            self._failures |= (
+                dict.fromkeys((holder.name for holder in holders), why) | transfer.drop_reasons()
+            )
         return b""
 
     async def _fetch_whole_from_any(self) -> bytes:
-        """Try each holder of the first version in turn. Return empty bytes if all fail."""
-        while self._without_pieces:
-            holder = self._without_pieces.pop(0)
+        """Try each holder that uses the original, unchunked protocol.
+
+        Return empty bytes if all of them fail.
+        """
+        while self._legacy_holders:
+            holder = self._legacy_holders.pop(0)
             try:
                 content = await self._fetch_whole((await holder.source())._as(BytecodeCache))  # noqa: SLF001 - as above
                 if await self._matches_cid(content):
@@ -279,7 +290,7 @@ class _Search:
         return b""
 
     async def _fetch_whole(self, cache: BytecodeCache) -> bytes:
-        """Fetch the program, part by part, from a holder of the first version."""
+        """Fetch the program sequentially from a holder that uses the original protocol."""
         fetcher, loop = self._fetcher, asyncio.get_running_loop()
         async with asyncio.timeout(fetcher.patience) as limit:
             part = await cache.part(cid=self._cid.binary, offset=0, limit=PIECE)
@@ -312,7 +323,7 @@ class _Search:
         return f"{start}no holder supplied it: {'; '.join(reasons[:MAX_HOLDERS_IN_ERROR])}{more}"
 
 
-class _Memory:
+class _MemoryDestination:
     """An in-memory destination for a program's pieces."""
 
     def __init__(self, manifest: Manifest) -> None:
@@ -330,7 +341,7 @@ class _PeerPrograms(PeeringBlobs):
     """The programs of the other nodes."""
 
     async def blobs(self, peer: PeerId) -> BlobSource:
-        """Return one node's program source, falling back to the first version's interface."""
+        """Return one node's program source. For an older node, fall back to its `BytecodeCache` interface."""
         try:
             return await super().blobs(peer)
         except UnimplementedError:

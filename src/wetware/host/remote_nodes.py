@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from wetware.host.cluster_peers import ClusterPeers
     from wetware.host.executor import Executor
     from wetware.host.executor_capability import ProcessFacade
-    from wetware.host.guest_sessions import Runs
+    from wetware.host.guest_sessions import TaskStarter
     from wetware.schema.core_capnp import Session
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
@@ -52,14 +52,16 @@ class RemoteNodes:
         resumption: restores programs' capabilities after a lost connection.
     """
 
-    def __init__(self, executor: Executor, run: Runs, blobs: NodeBlobs[PeerId], programs: Vat) -> None:
+    def __init__(self, executor: Executor, run: TaskStarter, blobs: NodeBlobs[PeerId], programs: Vat) -> None:
         self.cluster_peers: ClusterPeers | None = None
         self.links = Links(executor, self, run)
         self.resumption = Resumption(programs, run)
         self._fetcher = Fetcher()
         self._blobs = blobs
         self._references: weakref.WeakKeyDictionary[ProcessFacade, bytes] = weakref.WeakKeyDictionary()
-        self._addressed: weakref.WeakValueDictionary[bytes, ProcessFacade] = weakref.WeakValueDictionary()
+        self._processes_by_reference: weakref.WeakValueDictionary[bytes, ProcessFacade] = (
+            weakref.WeakValueDictionary()
+        )
 
     # --- the cluster ---
     def join(self, cluster_peers: ClusterPeers) -> None:
@@ -103,13 +105,13 @@ class RemoteNodes:
         reference = self._references.get(process)
         if reference is None:
             reference = self._references[process] = secrets.token_bytes(16)
-            self._addressed[reference] = process
+            self._processes_by_reference[reference] = process
         node = b"" if self.cluster_peers is None else self.cluster_peers.me.binary
         return {"node": node, "reference": reference, "pid": process.process.pid}
 
     def addressed(self, reference: bytes) -> ProcessFacade | None:
         """Return the process with this reference, or None."""
-        return self._addressed.get(reference)
+        return self._processes_by_reference.get(reference)
 
     # --- offered capabilities ---
     async def introduce(self, process: ProcessClient) -> Client:

@@ -1,11 +1,10 @@
-"""Restores the capabilities that programs on two nodes hold to each other after the nodes reconnect.
+"""Restores the capabilities between programs on two nodes after the nodes reconnect.
 
 Invariants:
-
 1. When a connection to another node closes, this node retains the capabilities that its own programs had
    exported over it, for `RETENTION_SECONDS`. Other capabilities, such as processes, are released.
-2. The node that held them reconnects with exponential backoff, requests those that are still in use, and
-   redirects its existing references to them.
+2. The importing node reconnects with exponential backoff, requests the capabilities that are still in use,
+   and redirects its existing references to them.
 3. An in-flight call fails with an unknown outcome; nothing is sent twice. Further calls fail immediately
    until the nodes have reconnected.
 4. The capabilities of a program that has exited are reported as ended.
@@ -27,7 +26,7 @@ from wetware.capnp.rpc.core.capability import BrokenCap, Cap
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import BrokenError, WetwareError
-from wetware.services.capstore.liveness import end_of, is_lost
+from wetware.services.capstore.liveness import final_target, is_lost
 
 if TYPE_CHECKING:
     import weakref
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection, Vat
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
-    from wetware.host.guest_sessions import Runs
+    from wetware.host.guest_sessions import TaskStarter
     from wetware.host.handoffs import NodeHandoffs
 
 __all__ = ["RETENTION_SECONDS", "Resumption"]
@@ -52,7 +51,7 @@ MAX_LOST_CONNECTIONS: Final = 8
 """The maximum number of lost connections per node for which capabilities are retained."""
 
 
-class _Retained:
+class _RetainedExports:
     """The capabilities that programs had exported over a connection that has closed.
 
     Attributes:
@@ -75,20 +74,20 @@ class Resumption:
         run: runs a background task of the node.
     """
 
-    def __init__(self, programs: Vat, run: Runs) -> None:
+    def __init__(self, programs: Vat, run: TaskStarter) -> None:
         self.handoffs: NodeHandoffs | None = None
         self._programs = programs
         self._run = run
         self._cluster_peers: ClusterPeers | None = None
         self._open: dict[tuple[PeerId, bytes], Connection] = {}  # by peer and connection name
-        self._given: dict[tuple[PeerId, bytes], _Retained] = {}  # oldest first
+        self._retained: dict[tuple[PeerId, bytes], _RetainedExports] = {}  # oldest first
         self._timer: asyncio.TimerHandle | None = None
 
     def join(self, cluster_peers: ClusterPeers | None) -> None:
-        """Record that this node has joined a cluster, or with None that it has left."""
+        """Set the other nodes of the cluster. Pass None when this node leaves the cluster."""
         self._cluster_peers = cluster_peers
         if cluster_peers is None:
-            self._given.clear()
+            self._retained.clear()
             if self._timer is not None:
                 self._timer.cancel()
                 self._timer = None
@@ -104,10 +103,12 @@ class Resumption:
         if self._cluster_peers is None:
             return
         exported = {number: export.cap for number, export in tables.exports.entries.items()}
-        if given := self._of_programs(exported):
-            for old in [known for known in self._given if known[0] == peer][: 1 - MAX_LOST_CONNECTIONS]:
-                del self._given[old]
-            self._given[peer, name] = _Retained(given, asyncio.get_running_loop().time() + RETENTION_SECONDS)
+        if given := self._program_exports(exported):
+            for old in [known for known in self._retained if known[0] == peer][: 1 - MAX_LOST_CONNECTIONS]:
+                del self._retained[old]
+            self._retained[peer, name] = _RetainedExports(
+                given, asyncio.get_running_loop().time() + RETENTION_SECONDS
+            )
             self._sweep_later()
         held = {
             number: cast("weakref.ref[ImportCap]", entry.cap)
@@ -117,7 +118,7 @@ class Resumption:
         if held:
             self._run(partial(self._resume_imports, peer, name, held))
 
-    def _of_programs(self, exported: dict[int, Cap]) -> dict[int, Client | None]:
+    def _program_exports(self, exported: dict[int, Cap]) -> dict[int, Client | None]:
         """Select the exported capabilities that belong to this node's programs."""
         limits = self._programs.options.limits  # identifies programs' connections, even closed ones
         clients = {number: Client(cap) for number, cap in exported.items()}
@@ -125,7 +126,7 @@ class Resumption:
             number: None if is_lost(client) else client
             for number, client in clients.items()
             if (
-                isinstance(end := end_of(client), ImportCap)
+                isinstance(end := final_target(client), ImportCap)
                 and getattr(end.connection, "limits", None) is limits
             )
             or (self.handoffs is not None and self.handoffs.is_resumable(exported[number]))
@@ -159,7 +160,9 @@ class Resumption:
                     if self.handoffs is not None:
                         self.handoffs.resumed(cap)
                 elif one.which == "ended":
-                    cap.resume(BrokenCap(DisconnectedError("the program that offered this has ended")))
+                    cap.resume(
+                        BrokenCap(DisconnectedError("the program that offered this capability has ended"))
+                    )
             return
 
     # --- the exporting side ---
@@ -168,7 +171,7 @@ class Resumption:
         connection = self._open.get((peer, name))
         if connection is not None:  # this end has not noticed the loss yet
             connection.kill("the other node has lost this connection")
-        given = self._given.get((peer, name))
+        given = self._retained.get((peer, name))
         if given is None:
             return [{"unknown": True} for _ in numbers]
         self._sweep()
@@ -184,7 +187,7 @@ class Resumption:
         return {"ended": True} if client is None else {"capability": client}
 
     def _sweep_later(self) -> None:
-        if self._timer is None and self._given:
+        if self._timer is None and self._retained:
             self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._tick)
 
     def _tick(self) -> None:
@@ -193,11 +196,11 @@ class Resumption:
         self._sweep_later()
 
     def _sweep(self) -> None:
-        """Drop expired capabilities, and mark those of exited programs."""
+        """Drop expired capabilities, and mark the capabilities of exited programs as ended."""
         now = asyncio.get_running_loop().time()
-        for name, given in list(self._given.items()):
+        for name, given in list(self._retained.items()):
             if now >= given.until:
-                del self._given[name]
+                del self._retained[name]
                 continue
             for number, client in given.held.items():
                 if client is not None and is_lost(client):

@@ -1,4 +1,4 @@
-"""Caps the limits of processes spawned by clients and guests at those of the account or the spawner."""
+"""Caps a new process's limits so that they do not exceed the limits of its account or its spawner."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["limits_of", "most_of"]
 
-_NAMES: Final = tuple(limit.name for limit in fields(Limits))
+_LIMIT_NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
 
 def most_of(account: AccountLimits) -> Limits:
@@ -43,14 +43,14 @@ def limits_of(asked: WireLimits, allowed: Limits, *, strict: bool = False) -> Li
     """
     if asked._is_blank():  # noqa: SLF001 - the common case: skip reading nine fields
         return _default_limits(allowed)
-    return _capped(tuple([getattr(asked, name) for name in _NAMES]), allowed, strict=strict)
+    return _capped_limits(tuple([getattr(asked, name) for name in _LIMIT_NAMES]), allowed, strict=strict)
 
 
 @lru_cache(maxsize=64)
-def _capped(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
+def _capped_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
     """Implement `limits_of` on hashable values. Cached, since repeated runs request the same limits."""
-    asked = dict(zip(_NAMES, values, strict=True))
-    for name in _NAMES if strict else ():
+    asked = dict(zip(_LIMIT_NAMES, values, strict=True))
+    for name in _LIMIT_NAMES if strict else ():
         wanted, maximum = asked[name], getattr(allowed, name)
         if maximum is not None and wanted > maximum:
             from wetware.cluster.core.policy import AccountLimits
@@ -68,7 +68,7 @@ def _capped(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits
         return int(min(asked[name] or getattr(DEFAULT, name), getattr(allowed, name)))
 
     def total(name: str) -> Any:
-        """Return a subtree limit, or None if none is requested: the spawner's then covers the child."""
+        """Return the requested limit for the process tree, or None if only the spawner's limit applies."""
         return optional(name) if asked[name] else None
 
     def optional(name: str) -> Any:

@@ -150,6 +150,10 @@ def plan_of(
         if not (through_sockets and program.has_sockets and capabilities.keys() <= NETWORK):
             raise LocalError(
                 "this program has no way to use capabilities: "
-                + ("it imports no reading and writing" if channel == "auto" else "it is given no session")
+                + (
+                    "it imports no functions for reading and writing"
+                    if channel == "auto"
+                    else "it was spawned without a session"
+                )
             )
     return plan

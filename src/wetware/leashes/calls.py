@@ -15,7 +15,7 @@ from typing import Final
 from wetware.base.records import record
 from wetware.leashes.approvals.question import CUT, call_text
 
-__all__ = ["LeashedCall", "cut", "cut_positional"]
+__all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
 
 MAX_TEXT_LENGTH: Final = 200
 """The maximum number of characters or bytes in a recorded value."""
@@ -72,10 +72,10 @@ def _result_text(result: object) -> str:
     return CUT if result == CUT else repr(result)
 
 
-def cut_positional(
+def sanitize_positional(
     arguments: Sequence[object], function: Callable[..., object] | None, max_length: int = MAX_TEXT_LENGTH
 ) -> tuple[object, ...]:
-    """Apply `cut` to positional arguments, each under the name of the function's parameter that takes it."""
+    """Redact and truncate positional arguments, using the function's parameter names to recognize secrets."""
     if not isinstance(arguments, list | tuple):  # a guest can send any value
         return (CUT,)
     names: list[str] = []
@@ -89,12 +89,13 @@ def cut_positional(
                     names.append(parameter.name)
     names += [""] * MAX_ITEMS
     shown = tuple(
-        cut(value, name, 1, max_length) for value, name in zip(arguments[:MAX_ITEMS], names, strict=False)
+        sanitize(value, name, 1, max_length)
+        for value, name in zip(arguments[:MAX_ITEMS], names, strict=False)
     )
     return shown if len(arguments) <= MAX_ITEMS else (*shown, CUT)
 
 
-def cut(value: object, name: str = "", depth: int = 0, max_length: int = MAX_TEXT_LENGTH) -> object:
+def sanitize(value: object, name: str = "", depth: int = 0, max_length: int = MAX_TEXT_LENGTH) -> object:
     """Return a value for display, with large parts truncated, or a placeholder if `name` suggests a secret.
 
     Text and bytes are truncated to `max_length`.
@@ -109,11 +110,11 @@ def cut(value: object, name: str = "", depth: int = 0, max_length: int = MAX_TEX
     if depth >= MAX_DEPTH:
         return CUT
     if not isinstance(value, Mapping):
-        listed = [cut(item, "", depth + 1, max_length) for item in value[:MAX_ITEMS]]
+        listed = [sanitize(item, "", depth + 1, max_length) for item in value[:MAX_ITEMS]]
         return listed if len(value) <= MAX_ITEMS else [*listed, CUT]
     header = str(value.get("key", ""))  # an HTTP header is a mapping of `key` and `value`
     found = {
-        key: cut(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length)
+        key: sanitize(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length)
         for key, item in list(value.items())[:MAX_ITEMS]
     }
     return found if len(value) <= MAX_ITEMS else {**found, CUT: CUT}

@@ -44,7 +44,7 @@ def check(policy: Policy) -> None:
             try:
                 _rules(table)
             except (LocalError, TypeError) as error:
-                raise LocalError(f"the leash of {name}: {error}") from None
+                raise LocalError(f"invalid leash for {name}: {error}") from None
 
 
 class LeashedGrants:
@@ -73,7 +73,7 @@ class LeashedGrants:
         if rules is None:
             if len(self._rules) >= MAX_COUNTERS:
                 raise LimitError(
-                    f"this node already counts leashed calls for {MAX_COUNTERS} accounts",
+                    f"too many accounts have leashes on this node (maximum {MAX_COUNTERS})",
                     limit="accounts",
                     used=MAX_COUNTERS,
                     allowed=MAX_COUNTERS,

@@ -35,9 +35,9 @@ from wetware.capnp.runtime import outcome
 from wetware.capnp.values import to_dict
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.leashes.approvals.local import program_name, questions_here, show
-from wetware.leashes.calls import LeashedCall, cut, cut_positional
-from wetware.leashes.rules import Ask, Rules
-from wetware.leashes.shown import Shown
+from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
+from wetware.leashes.rules import NeedsApproval, Rules
+from wetware.leashes.shown import VisibleLeash
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.host_objects import MAX_ARGUMENTS, as_capability, methods_of
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.membrane import Crossing
     from wetware.capnp.runtime import MethodInfo, Server
-    from wetware.leashes.rules import Asked
+    from wetware.leashes.rules import ApprovalRule
 
 __all__ = ["Leash", "leash"]
 
@@ -66,7 +66,7 @@ def leash(
     *,
     only: Collection[str] | None = None,
     max_calls: int | Mapping[str, int] | None = None,
-    ask: Asked = None,
+    ask: ApprovalRule = None,
     record: Callable[[LeashedCall], object] | None = None,
     until: float | str | None = None,
     dry_run: bool = False,
@@ -98,14 +98,14 @@ def leash(
     name = getattr(thing, "__name__", "call")
     if not shown:
         return Leash(held, rules, record, until, dry_run=dry_run, name=name)
-    seen = Shown(name if name != "call" else type(thing).__name__, program_name())
-    recorder = seen.record if record is None else _both(seen.record, record)
+    seen = VisibleLeash(name if name != "call" else type(thing).__name__, program_name())
+    recorder = seen.record if record is None else _call_both(seen.record, record)
     made = Leash(held, rules, recorder, until, dry_run=dry_run, name=name)
     made.shown = seen
     return made
 
 
-def _both(
+def _call_both(
     first: Callable[[LeashedCall], object], second: Callable[[LeashedCall], object]
 ) -> Callable[[LeashedCall], None]:
     def record_both(call: LeashedCall) -> None:
@@ -144,11 +144,13 @@ class Leash:
         for wanted in sorted(rules.names):
             if names is None or wanted in names or (issubclass(kind, Requester) and wanted.isupper()):
                 continue
-            raise LocalError(f"there is no method {wanted!r}; there are: {', '.join(sorted(names))}")
+            raise LocalError(
+                f"the leashed object has no method {wanted!r}; its methods are: {', '.join(sorted(names))}"
+            )
         self._rules = rules
         self._record = record
         self._dry_run = dry_run
-        self._held = held
+        self._target = held
         self._functions: Mapping[str, Callable[..., object]] = (
             {} if methods_of(held) is None else cast("Any", held).functions
         )
@@ -163,7 +165,7 @@ class Leash:
             except (ValueError, TypeError) as error:
                 raise LocalError(f"until: {error}") from None
             self._until = time.monotonic() + seconds
-        self.shown: Shown | None = None
+        self.shown: VisibleLeash | None = None
         self.by = ""
         self._client: Client | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -173,7 +175,7 @@ class Leash:
         """The leashed capability, to be granted to a guest."""
         if self._client is None:
             self._loop = asyncio.get_running_loop()
-            self._client = self._membrane.wrap(self._held)
+            self._client = self._membrane.wrap(self._target)
             if self._until is not None:
                 self._membrane.expire(max(0.0, self._until - time.monotonic()))
             if self.shown is not None:
@@ -207,7 +209,7 @@ class Leash:
         own = info is not None
         info = info or _method_info(*key)
         name, arguments = _decode_call(crossing, info)
-        verdict = self._rules.decide(name, *_verbs(info, arguments)) if own else ""
+        verdict = self._rules.decide(name, *_http_verbs(info, arguments)) if own else ""
         if isinstance(verdict, str) or self._dry_run or self._membrane.revoked is not None:
             return self._forward_or_respond(
                 crossing, info, (name, arguments), verdict if isinstance(verdict, str) else ""
@@ -217,7 +219,10 @@ class Leash:
     def _forward_or_respond(
         self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], why: str
     ) -> Content | None:
-        """Forward the call, or respond in the target's place if `why` refuses it or this is a dry run."""
+        """Forward the call to the target, or respond without calling the target.
+
+        The target is not called in a dry run, or if `why` gives a reason to refuse the call.
+        """
         if not why and not self._dry_run:
             if self._record is not None:
                 self._in_flight[crossing] = self._new_record(*decoded, done=True)
@@ -229,21 +234,21 @@ class Leash:
             return _results(info, refused if why else {"result": plain_data.encode(None)})
         if why:
             raise FailedError(why)
-        return _dry_results(info)
+        return _dry_run_results(info)
 
     async def _request_approval(
-        self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], ask: Ask
+        self, crossing: Crossing, info: MethodInfo | None, decoded: tuple[str, Arguments], ask: NeedsApproval
     ) -> Content | None:
         """Request approval for a call, and then forward or refuse it."""
         name, (positional, named) = decoded
-        who = ask.who if isinstance(ask.who, str) else "the function that decides"
+        who = ask.who if isinstance(ask.who, str) else "the approval callback"
         try:
             if isinstance(ask.who, str):
                 answer = await questions_here().ask(
                     ask.who,
                     name or self._name,
-                    cut_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
-                    cast("Mapping[str, object]", cut(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
+                    sanitize_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
+                    cast("Mapping[str, object]", sanitize(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
                     by=self.by or program_name(),
                     asker=self,
                     same=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
@@ -272,8 +277,8 @@ class Leash:
         positional, named = arguments
         return LeashedCall(
             name or self._name,
-            cut_positional(positional, self._functions.get(name)),
-            cast("Mapping[str, object]", cut(named)),
+            sanitize_positional(positional, self._functions.get(name)),
+            cast("Mapping[str, object]", sanitize(named)),
             error=error,
             done=done,
             began=time.time(),
@@ -295,7 +300,9 @@ class Leash:
                 result = None if why else plain_data.decode(result["result"])
         seconds = time.time() - call.began
         self._record(
-            LeashedCall(call.method, call.arguments, call.named, cut(result), why, True, call.began, seconds)
+            LeashedCall(
+                call.method, call.arguments, call.named, sanitize(result), why, True, call.began, seconds
+            )
         )
 
 
@@ -323,7 +330,7 @@ def _search_method(key: tuple[int, int]) -> MethodInfo | None:
     return None
 
 
-def _verbs(info: MethodInfo | None, arguments: Arguments) -> Sequence[str]:
+def _http_verbs(info: MethodInfo | None, arguments: Arguments) -> Sequence[str]:
     """Return the other names by which rules can refer to a call: the verb of an HTTP request."""
     if info is None or info.interface_id != Requester._id:  # noqa: SLF001 - of a generated class
         return ()
@@ -353,13 +360,13 @@ def _results(info: MethodInfo, fields: dict[str, Any]) -> Content:
     return cast("Content", made)
 
 
-def _dry_results(info: MethodInfo | None) -> Content:
+def _dry_run_results(info: MethodInfo | None) -> Content:
     """Return the results of a dry-run call. Raises `FailedError` if they would contain a capability."""
     if info is not None and info.interface_id == Requester._id and info.name != "narrowed":  # noqa: SLF001 - as above
         return _results(info, {"response": {"status": NO_CONTENT}})
     results = None if info is None else _results(info, {})
     if results is None or info is None or _holds_capabilities(info):
-        raise FailedError(f"{'this' if info is None else info.name} was not done: this is a dry run")
+        raise FailedError(f"{'the call' if info is None else info.name} was skipped: this is a dry run")
     return results
 
 

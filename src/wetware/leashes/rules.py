@@ -22,16 +22,16 @@ from wetware.errors import LimitError, LocalError
 if TYPE_CHECKING:
     from wetware.leashes.calls import LeashedCall
 
-__all__ = ["Ask", "Asked", "Rules", "Who"]
+__all__ = ["ApprovalRule", "Approver", "NeedsApproval", "Rules"]
 
-Who: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
+Approver: TypeAlias = "str | bool | Callable[[LeashedCall], object | Awaitable[object]]"
 """An approver: an account name, True for the user who runs this program, or a function of the call."""
-Asked: TypeAlias = "Who | Collection[str] | Mapping[str, Who] | None"
+ApprovalRule: TypeAlias = "Approver | Collection[str] | Mapping[str, Approver] | None"
 """The approver for calls beyond `max_calls`, or the approvers for individual methods."""
 
 
 @record(frozen=True, slots=True)
-class Ask:
+class NeedsApproval:
     """The verdict that a call needs approval.
 
     Attributes:
@@ -54,19 +54,19 @@ class Rules:
     """
 
     def __init__(
-        self, only: Collection[str] | None, max_calls: int | Mapping[str, int] | None, ask: Asked
+        self, only: Collection[str] | None, max_calls: int | Mapping[str, int] | None, ask: ApprovalRule
     ) -> None:
-        self._only = None if only is None else frozenset(only)
-        self._counted = max_calls is not None
+        self._allowed_methods = None if only is None else frozenset(only)
+        self._has_call_limit = max_calls is not None
         self._allowance = Allowance(max_calls, "calls")
-        self._approvers: dict[str, Ask] = {}
-        self._default_approver: Ask | None = None
+        self._approvers: dict[str, NeedsApproval] = {}
+        self._default_approver: NeedsApproval | None = None
         if isinstance(ask, Mapping):
             self._approvers = {name: _parse_approver(who) for name, who in ask.items()}
         elif isinstance(ask, str | bool) or callable(ask):
             self._default_approver = None if ask is False else _parse_approver(ask)
         elif ask is not None:
-            self._approvers = {name: Ask("") for name in ask}
+            self._approvers = {name: NeedsApproval("") for name in ask}
         self.names = {*(only or ()), *(max_calls if isinstance(max_calls, Mapping) else ()), *self._approvers}
 
     @property
@@ -74,18 +74,18 @@ class Rules:
         """Whether any call can need approval."""
         return self._default_approver is not None or bool(self._approvers)
 
-    def decide(self, *names: str) -> str | Ask:
-        """Return "" if the call is allowed, the reason if it is refused, or an `Ask` if it needs approval.
+    def decide(self, *names: str) -> str | NeedsApproval:
+        """Return "" to allow the call, a reason to refuse it, or a `NeedsApproval` verdict.
 
         An allowed call is counted.
         """
-        if self._only is not None and self._only.isdisjoint(names):
-            granted = ", ".join(sorted(self._only)) or "nothing"
+        if self._allowed_methods is not None and self._allowed_methods.isdisjoint(names):
+            granted = ", ".join(sorted(self._allowed_methods)) or "nothing"
             return f"{names[0] or 'the call'} was not granted; granted: {granted}"
         named = next((self._approvers[name] for name in names if name in self._approvers), None)
         if named is not None and not self._allowance.names(*names):
             return named
-        if self._default_approver is not None and not self._counted:
+        if self._default_approver is not None and not self._has_call_limit:
             return self._default_approver
         try:
             self._allowance.take(*names)
@@ -94,11 +94,11 @@ class Rules:
         return ""
 
 
-def _parse_approver(who: Who) -> Ask:
+def _parse_approver(who: Approver) -> NeedsApproval:
     if who is True:
-        return Ask("")
+        return NeedsApproval("")
     if isinstance(who, str) and who:
-        return Ask(who)
+        return NeedsApproval(who)
     if callable(who):
-        return Ask(who)
+        return NeedsApproval(who)
     raise LocalError(f"invalid approver {who!r}: use an account name, true for yourself, or a function")

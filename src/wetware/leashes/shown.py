@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from wetware.leashes.calls import LeashedCall
 
-__all__ = ["LeashesServer", "Shown"]
+__all__ = ["LeashesServer", "VisibleLeash"]
 
 MAX_RECENT_CALLS: Final = 50
 """The number of recent calls shown per leash."""
@@ -21,7 +21,7 @@ MAX_LINE_LENGTH: Final = 500
 """The maximum number of characters shown per call."""
 
 
-class Shown:
+class VisibleLeash:
     """The visible state of one leash.
 
     Args:
@@ -59,7 +59,7 @@ class LeashesServer(Leashes_Server):
         shown: Returns the visible leashes.
     """
 
-    def __init__(self, shown: Callable[[], Iterable[Shown]]) -> None:
+    def __init__(self, shown: Callable[[], Iterable[VisibleLeash]]) -> None:
         self._shown = shown
 
     async def list(self, *, context: Any) -> Any:

@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 
-__all__ = ["each_of"]
+__all__ = ["map_concurrently"]
 
 T = TypeVar("T")
 
 
-async def each_of(
+async def map_concurrently(
     items: Iterable[Any] | AsyncIterable[Any],
     work: Callable[[Any], Awaitable[T]],
     *,
@@ -45,7 +45,7 @@ async def each_of(
 
     async def feed() -> None:
         await room.acquire()
-        async for item in _slowly(items):
+        async for item in _as_async_iterator(items):
             task = asyncio.ensure_future(work(item))
             begun.add(task)
             if ordered:
@@ -75,7 +75,7 @@ async def each_of(
         await asyncio.gather(*left, return_exceptions=True)
 
 
-async def _slowly(items: Iterable[Any] | AsyncIterable[Any]) -> AsyncIterator[Any]:
+async def _as_async_iterator(items: Iterable[Any] | AsyncIterable[Any]) -> AsyncIterator[Any]:
     if isinstance(items, AsyncIterable):
         async for item in items:
             yield item

@@ -32,7 +32,7 @@ from wetware.client.remote import RemoteNode
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
 from wetware.pool.core.dispatch import Begin, Dispatch, Run
-from wetware.pool.mapping import each_of
+from wetware.pool.mapping import map_concurrently
 from wetware.sandbox.function_source import ITEM, call_of
 from wetware.sandbox.run import RunSpec
 from wetware.sandbox.source_text import reject_file_name
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.client.core.placement import Condition
-    from wetware.pool.core.dispatch import GiveUp, Order
+    from wetware.pool.core.dispatch import GiveUp, Instruction
     from wetware.pool.site import PoolSite
     from wetware.sandbox.result import Result
     from wetware.serving.settings import Serve
@@ -58,9 +58,9 @@ POLL_INTERVAL_SECONDS: Final = 1.0
 MAX_IDLE_POLLS: Final = 5
 """The number of idle refreshes after which polling stops."""
 DEFAULT_CONCURRENCY: Final = 256
-"""The default maximum number of `map` items that are running or unread."""
+"""The default limit on the `map` items that are running, or finished but not yet consumed."""
 CAPACITY_LIMITS: Final = frozenset({"maps", "processes", "node-memory"})
-"""The limits whose errors mean that a node is temporarily full."""
+"""The names of the limits that indicate that a node is temporarily full, so that a run should wait."""
 
 
 class PoolRunSpec(RunSpec, total=False):
@@ -71,16 +71,16 @@ class PoolRunSpec(RunSpec, total=False):
 
 
 class Nodes(Protocol):
-    """The nodes of a pool: `Seen`, or `OneNode`."""
+    """The interface through which a pool reaches its nodes. `Seen` and `OneNode` implement it."""
 
     async def nodes(self) -> list[Candidate]:
-        """All nodes."""
+        """Return all nodes of the pool."""
 
     async def at(self, peer: str) -> Any:
-        """A node by its peer id: a `Node` or a `RemoteNode`."""
+        """Return the `Node` or `RemoteNode` with this peer id."""
 
     def starting(self, peer: str) -> AbstractContextManager[None]:
-        """Count a process on a node for as long as the block runs."""
+        """Count a process toward a node's load for the duration of the block."""
 
     async def starter(
         self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]
@@ -130,9 +130,9 @@ class Pool:
         self._nodes = nodes
         self._where = where
         self._queue = Dispatch(per_node_concurrency)
-        self._asked: dict[Run, _Asked] = {}
-        self._polling: asyncio.Task[None] | None = None
-        self._nowhere: WetwareError | None = None
+        self._waiters: dict[Run, _RunWaiter] = {}
+        self._poll_task: asyncio.Task[None] | None = None
+        self._no_node_error: WetwareError | None = None
 
     @renamed_keywords(tries="max_attempts")
     async def run(
@@ -162,17 +162,17 @@ class Pool:
         if max_attempts < 1:
             raise LocalError(f"max_attempts must be at least 1, not {max_attempts}")
         run, loop = Run(max_attempts), asyncio.get_running_loop()
-        asked = self._asked[run] = _Asked(on_wait)
+        asked = self._waiters[run] = _RunWaiter(on_wait)
         problem: WetwareError | None = None
         try:
             orders = self._queue.ask(run, loop.time())
             if self._queue.running:  # otherwise the nodes are not known yet
                 asked.tell(self._queue.waiting)
             while True:
-                self._obey(orders)
+                self._deliver_instructions(orders)
                 self._start_polling()
                 if not isinstance(order := await asked.next(), Begin):
-                    raise problem or self._nowhere or BrokenError("no node can be reached")
+                    raise problem or self._no_node_error or BrokenError("no node can be reached")
                 try:
                     return await self._run(order.peer, source, spec)
                 except NodeLostError as error:
@@ -186,8 +186,8 @@ class Pool:
                     problem = error
                     orders = self._queue.refused(run, loop.time())
         finally:
-            del self._asked[run]
-            self._obey(self._queue.ended(run, loop.time()))
+            del self._waiters[run]
+            self._deliver_instructions(self._queue.ended(run, loop.time()))
 
     async def _run(self, peer: str, source: str | Path | Program | bytes, spec: RunSpec) -> Result:
         with self._nodes.starting(peer):
@@ -238,7 +238,7 @@ class Pool:
         async def work(item: Any) -> Result:
             return replace(await self.run(text, values={**given, ITEM: item}, **options), item=item)
 
-        return each_of(items, work, at_once=concurrency, ordered=ordered)
+        return map_concurrently(items, work, at_once=concurrency, ordered=ordered)
 
     @renamed_keywords(copies="replicas")
     async def serve(
@@ -279,14 +279,14 @@ class Pool:
         start = await self._nodes.starter(program, self._where, piped)
         return await PoolSite(start, replicas, serve.scheme, on_output).open(parse_address(address))
 
-    def _obey(self, orders: list[Order]) -> None:
+    def _deliver_instructions(self, orders: list[Instruction]) -> None:
         for order in orders:
-            self._asked[order.run].obey(order)
+            self._waiters[order.run].deliver(order)
 
     def _start_polling(self) -> None:
         """Start polling the node list, unless that is already running."""
-        if self._polling is None or self._polling.done():
-            self._polling = asyncio.create_task(self._poll(), name="look at the nodes of a pool")
+        if self._poll_task is None or self._poll_task.done():
+            self._poll_task = asyncio.create_task(self._poll(), name="look at the nodes of a pool")
 
     async def _poll(self) -> None:
         loop, idle = asyncio.get_running_loop(), 0
@@ -295,39 +295,39 @@ class Pool:
             try:
                 found = matching(await self._nodes.nodes(), self._where)
             except WetwareError as error:
-                self._nowhere = error
-            self._obey(self._queue.seen(found, loop.time()))
+                self._no_node_error = error
+            self._deliver_instructions(self._queue.seen(found, loop.time()))
             for run, place in self._queue.places().items() if self._queue.waiting else ():
-                self._asked[run].tell(place)
+                self._waiters[run].tell(place)
             idle = idle + 1 if self._queue.idle else 0
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
         self._queue.seen((), loop.time())  # the node list will be stale by the time there is new work
 
 
-class _Asked:
+class _RunWaiter:
     """The caller that is waiting for a run."""
 
     def __init__(self, on_wait: Callable[[int], object] | None) -> None:
         self._on_wait = on_wait
-        self._place = 0
+        self._queue_position = 0
         self._order: asyncio.Future[Begin | GiveUp] = asyncio.get_running_loop().create_future()
 
-    def obey(self, order: Order) -> None:
-        """Deliver an order to the caller."""
+    def deliver(self, order: Instruction) -> None:
+        """Deliver the dispatcher's instruction to the waiting caller."""
         if not self._order.done():  # otherwise the caller was cancelled, and will release the node
             self._order.set_result(order)
 
-    async def next(self) -> Order:
-        """The next order."""
+    async def next(self) -> Instruction:
+        """Wait for the dispatcher's next instruction and return it."""
         order = await self._order
         self._order = asyncio.get_running_loop().create_future()
         return order
 
     def tell(self, place: int) -> None:
         """Report a changed queue position. An error from the callback fails only this run."""
-        if self._on_wait is None or place == self._place or self._order.done():
+        if self._on_wait is None or place == self._queue_position or self._order.done():
             return
-        self._place = place
+        self._queue_position = place
         try:
             self._on_wait(place)
         except Exception as error:  # noqa: BLE001 - it is raised where the run is waited for

@@ -33,7 +33,7 @@ CHUNK_BYTES: Final = 64 << 10
 CONNECT_SECONDS: Final = 30.0
 MAX_CONNECTIONS: Final = 1000
 """The maximum number of open connections. Further ones get a 503."""
-SWITCHED: Final = b" 101 "
+SWITCHING_PROTOCOLS_STATUS: Final = b" 101 "
 """The status after which a connection no longer carries HTTP (Switching Protocols)."""
 
 
@@ -73,24 +73,24 @@ class SocketStream:
 
     @classmethod
     async def open(cls, host: str, port: int) -> SocketStream:
-        """Connect. Raises `BrokenError`."""
+        """Connect to a host and port. Raises `BrokenError` if the connection fails."""
         try:
             return cls(*await asyncio.open_connection(host, port))
         except OSError as error:
-            raise _lost(error) from None
+            raise _connection_lost_error(error) from None
 
     async def read(self) -> bytes:
         try:
             return await self._reader.read(CHUNK_BYTES)
         except OSError as error:
-            raise _lost(error) from None
+            raise _connection_lost_error(error) from None
 
     async def write(self, content: bytes) -> None:
         try:
             self._writer.write(content)
             await self._writer.drain()
         except OSError as error:
-            raise _lost(error) from None
+            raise _connection_lost_error(error) from None
 
     async def end(self) -> None:
         with contextlib.suppress(OSError):
@@ -151,7 +151,7 @@ class Relay:
                 await self._refuse(client, 503, f"no node is serving this application: {error}".rstrip(": "))
                 return
             try:
-                await self._pass(client, program)
+                await self._forward(client, program)
             finally:
                 program.close()
         except (WetwareError, asyncio.CancelledError):  # the client has gone, or the relay is closed
@@ -160,9 +160,9 @@ class Relay:
             client.close()
             self._open.discard(task)
 
-    async def _pass(self, client: SocketStream, program: Stream) -> None:
+    async def _forward(self, client: SocketStream, program: Stream) -> None:
         """Forward bytes both ways until the application closes the connection or either side is lost."""
-        passing = _Passing(client, program)
+        passing = _Forwarder(client, program)
         up, down = asyncio.ensure_future(passing.up()), asyncio.ensure_future(passing.down())
         try:
             await asyncio.wait([up, down], return_when=asyncio.FIRST_COMPLETED)
@@ -195,11 +195,11 @@ class ProgramLostError(BrokenError):
     """The application or its node was lost."""
 
 
-class _Passing:
-    """Both directions of a connection.
+class _Forwarder:
+    """Forwards the data of one connection in both directions.
 
     Attributes:
-        unanswered: whether a request waits for the first byte of its answer.
+        unanswered: whether a request is waiting for the first byte of its response.
     """
 
     def __init__(self, client: SocketStream, program: Stream) -> None:
@@ -226,10 +226,10 @@ class _Passing:
             if not content:
                 await self._client.end()
                 return
-            self._switched |= self.unanswered and SWITCHED in content[:16]
+            self._switched |= self.unanswered and SWITCHING_PROTOCOLS_STATUS in content[:16]
             self.unanswered = False
             await self._client.write(content)
 
 
-def _lost(error: OSError) -> BrokenError:
+def _connection_lost_error(error: OSError) -> BrokenError:
     return BrokenError(f"the connection was lost: {error.strerror or error}")

@@ -38,11 +38,11 @@ __all__ = ["PoolSite"]
 
 log: Final = logging.getLogger("wetware.client")
 
-FIRST_STARTS: Final = 5
+MAX_INITIAL_RETRIES: Final = 5
 """The number of lost nodes to tolerate while starting the first replica."""
 MAX_OUTPUT_CHARACTERS: Final = 4000
 """The maximum amount of the program's output that a startup error includes."""
-FOREVER: Final = 1 << 60
+UNLIMITED_RESTARTS: Final = 1 << 60
 """A restart limit that is never reached, so that the supervisor never gives up."""
 
 
@@ -72,16 +72,16 @@ class PoolSite:
         self._start = start
         self._scheme = scheme
         self._on_output = on_output
-        self._first: Any = None
-        self._news = asyncio.Event()
+        self._first_replica: Any = None
+        self._replicas_changed = asyncio.Event()
         self._connections: Counter[Any] = Counter()
-        self._reading: set[asyncio.Task[Any]] = set()
+        self._output_tasks: set[asyncio.Task[Any]] = set()
         self._relay = Relay(self._connect, http=scheme == "http")
         self._supervisor = Supervisor(
-            [Child(f"copy {number} of a site", self._next) for number in range(copies)],
-            intensity=FOREVER,
+            [Child(f"copy {number} of a site", self._start_replica) for number in range(copies)],
+            intensity=UNLIMITED_RESTARTS,
             backoff=Backoff(0.1, 5.0),
-            on_event=self._noted,
+            on_event=self._on_supervisor_event,
         )
 
     async def open(self, address: Address) -> Self:
@@ -90,13 +90,15 @@ class PoolSite:
         host = f"[{address.host}]" if ":" in address.host else address.host
         self.address = f"{self._scheme}://{host}:{port}"
         try:
-            self._first = await self._begin()
-            (await _connected(self._first)).close()  # fail early if the node is too old to relay requests
+            self._first_replica = await self._start_first_replica()
+            (
+                await _connect_to_replica(self._first_replica)
+            ).close()  # fail early if the node is too old to relay requests
             await self._supervisor.__aenter__()
         except BaseException:
             await self._relay.close()
-            if self._first is not None:
-                await _killed(self._first)
+            if self._first_replica is not None:
+                await _kill_replica(self._first_replica)
             raise
         return self
 
@@ -104,9 +106,9 @@ class PoolSite:
         """Stop all replicas and release the address."""
         await self._relay.close()
         await self._supervisor.__aexit__(None, None, None)
-        for task in self._reading:
+        for task in self._output_tasks:
             task.cancel()
-        await asyncio.gather(*self._reading, return_exceptions=True)
+        await asyncio.gather(*self._output_tasks, return_exceptions=True)
 
     async def __aenter__(self) -> Self:
         return self
@@ -115,22 +117,22 @@ class PoolSite:
         await self.close()
 
     # --- copies
-    async def _begin(self) -> Any:
+    async def _start_first_replica(self) -> Any:
         """Start the first replica, retrying if its node is lost."""
-        for _ in range(FIRST_STARTS):
+        for _ in range(MAX_INITIAL_RETRIES):
             with contextlib.suppress(NodeLostError):
-                return await self._next()
-        return await self._next()
+                return await self._start_replica()
+        return await self._start_replica()
 
-    async def _next(self) -> Any:
+    async def _start_replica(self) -> Any:
         """Start a replica and wait until it is ready.
 
         Raises:
             RemoteError: the program cannot start; the message has its output.
             NodeLostError: its node was lost meanwhile.
         """
-        if self._first is not None:
-            process, self._first = self._first, None
+        if self._first_replica is not None:
+            process, self._first_replica = self._first_replica, None
             return process
         printed: list[str] = []
 
@@ -153,7 +155,7 @@ class PoolSite:
             said = "".join(printed)[:MAX_OUTPUT_CHARACTERS].rstrip()
             raise RemoteError(f"the program cannot serve: {reason}" + (f"\n{said}" if said else "")) from None
         except BaseException:
-            await _killed(process)
+            await _kill_replica(process)
             raise
         return process
 
@@ -165,26 +167,26 @@ class PoolSite:
             content.clear()
 
         task = asyncio.create_task(collect(stream, content, news))
-        self._reading.add(task)
-        task.add_done_callback(self._reading.discard)
+        self._output_tasks.add(task)
+        task.add_done_callback(self._output_tasks.discard)
         return task
 
-    def _noted(self, text: str) -> None:
+    def _on_supervisor_event(self, text: str) -> None:
         log.info("%s: %s", self.address, text)
-        self._news.set()
+        self._replicas_changed.set()
 
     # --- connections
     async def _connect(self) -> Stream:
         """Connect to the replica with the fewest connections, waiting until one is available."""
         while True:
-            self._news.clear()
+            self._replicas_changed.clear()
             for process in sorted(self._supervisor.running.values(), key=self._connections.__getitem__):
                 with contextlib.suppress(BrokenError, RemoteError, ClosedError):  # it is ending
-                    return _Counted(await _connected(process), self._connections, process)
-            await self._news.wait()
+                    return _CountedStream(await _connect_to_replica(process), self._connections, process)
+            await self._replicas_changed.wait()
 
 
-class _Counted:
+class _CountedStream:
     """A connection that is counted against its replica while it is open."""
 
     def __init__(self, stream: Stream, counts: Counter[Any], process: Any) -> None:
@@ -199,16 +201,16 @@ class _Counted:
         self._stream.close()
 
 
-async def _connected(process: Any) -> Stream:
+async def _connect_to_replica(process: Any) -> Stream:
     site = process.site
     if isinstance(site, RemoteSite):
         return await site.connect()
     if site is None:
-        raise LocalError("the program does not serve")
+        raise LocalError("the program is not serving a web application")
     return await SocketStream.open(*site.place)
 
 
-async def _killed(process: Any) -> None:
+async def _kill_replica(process: Any) -> None:
     with contextlib.suppress(BrokenError):
         ended = process.kill()
         if inspect.isawaitable(ended):

@@ -1,1 +1,1 @@
-"""The capabilities that a session can hold besides the executor, one file or folder each."""
+"""The services that a session can hold besides the executor. Each service has its own module or package."""

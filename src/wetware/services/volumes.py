@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import SpawnRequest_Directory
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["InUse", "VolumeServer", "own_volume", "reserved", "wanted"]
+__all__ = ["DirectoriesInUse", "VolumeServer", "own_volume", "requested_volumes", "reserved"]
 
 MAX_DIRECTORIES: Final = 16
 """The maximum number of directories per process."""
@@ -54,31 +54,34 @@ class VolumeServer(Volume_Server):
         writable: whether programs may write to it.
     """
 
-    __slots__ = ("_inside", "_root", "_writable")
+    __slots__ = ("_root", "_subpath", "_writable")
 
     HELD: ClassVar[bool] = False
-    """Whether the directory is removed with this object, so that a process must keep a reference to it."""
+    """Whether releasing this object deletes the directory.
+
+    If so, each process that mounts it must hold it.
+    """
 
     def __init__(self, root: Path, inside: tuple[str, ...] = (), *, writable: bool = True) -> None:
         self._root = root
-        self._inside = inside
+        self._subpath = inside
         self._writable = writable
 
     async def directory(self, *, name: str, context: Any) -> Any:
         if not name or name in (".", "..") or "/" in name or "\0" in name:
             raise LocalError(f"invalid directory name {name[:60]!r} in a volume")
-        if len(os.fsencode(name)) > MAX_NAME or len(self._inside) >= MAX_DEPTH:
+        if len(os.fsencode(name)) > MAX_NAME or len(self._subpath) >= MAX_DEPTH:
             raise LimitError("the directory name is too long, or the path is nested too deeply", limit="path")
-        return {"volume": self.narrowed((*self._inside, name), writable=self._writable)}
+        return {"volume": self.narrowed((*self._subpath, name), writable=self._writable)}
 
     async def read_only(self, *, context: Any) -> Any:
-        return {"volume": self.narrowed(self._inside, writable=False)}
+        return {"volume": self.narrowed(self._subpath, writable=False)}
 
     async def writable(self, *, context: Any) -> Any:
         return {"writable": self._writable}
 
     def narrowed(self, inside: tuple[str, ...], *, writable: bool) -> VolumeServer:
-        """A directory of the same volume."""
+        """Return a volume for a subdirectory of the same root."""
         return VolumeServer(self._root, inside, writable=writable)
 
     def opened(self, path: str) -> Directory:
@@ -90,7 +93,7 @@ class VolumeServer(Volume_Server):
         from wetware.wasm.wasi.setup import Directory  # imports the engine, which clients do not need
 
         at = self._root
-        for name in self._inside:
+        for name in self._subpath:
             at /= name
             if self._writable:
                 with contextlib.suppress(FileExistsError):
@@ -102,7 +105,7 @@ class VolumeServer(Volume_Server):
     @property
     def place(self) -> tuple[Path, bool]:
         """The path of the directory on this machine, and whether programs may write to it."""
-        return self._root.joinpath(*self._inside), self._writable
+        return self._root.joinpath(*self._subpath), self._writable
 
 
 class Holder(Protocol):
@@ -115,17 +118,17 @@ class Holder(Protocol):
     def reason(self) -> object: ...
 
 
-class InUse:
+class DirectoriesInUse:
     """Tracks the directories in use by a node's live processes."""
 
     def __init__(self) -> None:
-        self._given: dict[Holder, Sequence[Directory]] = {}
+        self._mounts: dict[Holder, Sequence[Directory]] = {}
 
     def check(self, volumes: Iterable[VolumeServer]) -> None:
-        """Raise `FailedError` if a directory would be shared while one of its users can write to it."""
+        """Raise `FailedError` if a directory would be shared by several mounts, one of which is writable."""
         taken = [
             (directory.host, directory.writable, f"process {process.pid}")
-            for process, directories in self._living()
+            for process, directories in self._live_mounts()
             for directory in directories
         ]
         for volume in volumes:
@@ -140,15 +143,15 @@ class InUse:
 
     def given(self, process: Holder, directories: Sequence[Directory]) -> None:
         """Record that a process was given these directories."""
-        self._given = dict(self._living())
+        self._mounts = dict(self._live_mounts())
         if directories:
-            self._given[process] = directories
+            self._mounts[process] = directories
 
-    def _living(self) -> Iterator[tuple[Holder, Sequence[Directory]]]:
-        return ((process, given) for process, given in self._given.items() if process.reason is None)
+    def _live_mounts(self) -> Iterator[tuple[Holder, Sequence[Directory]]]:
+        return ((process, given) for process, given in self._mounts.items() if process.reason is None)
 
 
-async def wanted(directories: Sequence[SpawnRequest_Directory]) -> list[tuple[str, VolumeServer]]:
+async def requested_volumes(directories: Sequence[SpawnRequest_Directory]) -> list[tuple[str, VolumeServer]]:
     """Return the volumes that a spawn requests, with their guest paths.
 
     Raises:
@@ -173,7 +176,7 @@ async def own_volume(capability: Any) -> VolumeServer:
     return server
 
 
-def _of_this_user() -> Iterator[Path]:
+def _user_private_directories() -> Iterator[Path]:
     """Yield the user's key and cache directories. A user without a home directory may have none."""
     # imported here, since nodes without volumes need none of it
     from wetware.cluster.keys.key_paths import cluster_key_path, data_path
@@ -202,7 +205,7 @@ def reserved(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Ite
     root = Path(os.path.realpath(path))
     if not root.is_dir():
         raise LocalError(f"cannot use {path} for the volume {name}: it is not a directory")
-    for kept in (*_of_this_user(), *away_from):
+    for kept in (*_user_private_directories(), *away_from):
         if overlap(root, kept):
             raise LocalError(
                 f"cannot use {path} as a volume: programs could access {kept}, which nodes rely on"

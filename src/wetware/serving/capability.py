@@ -86,7 +86,7 @@ class Addresses(Addresses_Server):
         )
         self._check_not_revoked()
         if not self._granted.permits(settings.place):
-            raise LocalError(f"no program may be served at {settings.place}: that address was not granted")
+            raise LocalError(f"cannot serve at {settings.place}: that address was not granted")
         if len(self._reserved) >= MAX_UNUSED_RESERVATIONS:
             raise LocalError(
                 f"{MAX_UNUSED_RESERVATIONS} addresses are reserved but unused: use or release them"

@@ -4,10 +4,10 @@ Invariants:
 
 1. A connection handles one request at a time. Pipelined requests are queued, and reading pauses meanwhile. An
    invalid request is rejected after all earlier ones have their responses.
-2. Every buffer is bounded: request heads (`HEAD`), bodies (`Serve.body`), the bytes between body chunks, and
-   data waiting for a slow application or client (`WINDOW`).
-3. Every wait for the client has a deadline (`expect`): `HEAD_SECONDS` for a request head, and `Serve.idle`
-   for a client that sends or reads nothing.
+2. Every buffer is bounded: request heads (`MAX_HEADER_BYTES`), bodies (`Serve.body`), the bytes between body
+   chunks, and data waiting for a slow application or client (`WINDOW`).
+3. Every wait for the client has a deadline (`expect`): `HEADER_TIMEOUT_SECONDS` for a request head, and
+   `Serve.idle` for a client that sends or reads nothing.
 4. If a response finishes before its request does, the rest of the request is read and discarded for a while.
    Closing a socket with unread data sends a reset, which can destroy the response (RFC 9112, 9.6).
 5. A client that has half-closed the connection may still read. The application is notified that the client
@@ -24,8 +24,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import httptools
 
-from wetware.serving.core.answer import Answer, own_answer
-from wetware.serving.core.request_head import HEAD, RefusedError, check_size, read_head, too_long
+from wetware.serving.core.answer import Answer, error_response
+from wetware.serving.core.request_head import (
+    MAX_HEADER_BYTES,
+    RefusedError,
+    check_size,
+    headers_too_long_error,
+    read_head,
+)
 from wetware.serving.request import FOREVER, HttpRequest
 from wetware.serving.websocket import WebSocket, wants_websocket
 from wetware.serving.wire.records import LEFT
@@ -33,13 +39,13 @@ from wetware.serving.wire.records import LEFT
 if TYPE_CHECKING:
     from wetware.serving.site import Site
 
-__all__ = ["DISCARD_TIMEOUT_SECONDS", "HEAD_SECONDS", "HttpConnection"]
+__all__ = ["DISCARD_TIMEOUT_SECONDS", "HEADER_TIMEOUT_SECONDS", "HttpConnection"]
 
-HEAD_SECONDS: Final = 10.0
+HEADER_TIMEOUT_SECONDS: Final = 10.0
 DISCARD_TIMEOUT_SECONDS: Final = 3.0
 """How long a client may be silent while the rest of its request is being discarded."""
 _LINGER_RESET: Final = struct.pack("ii", 1, 0)
-_FIRST_LINE: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
+_REQUEST_LINE: Final = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+ [^ ]+ HTTP/1\.[0-9]\r?\n")
 
 
 class HttpConnection:
@@ -55,18 +61,18 @@ class HttpConnection:
 
     __slots__ = (
         *(
-            "_active",
+            "_active_request",
             "_bytes_since_chunk",
             "_client",
-            "_receiving",
+            "_incoming_request",
             "_discard_until",
             "_half_closed",
             "_framing",
-            "_head",
+            "_header_bytes",
             "_headers",
         ),
         *(
-            "_check_head_size",
+            "_check_header_size",
             "_sent_at_deadline",
             "_parser",
             "_paused",
@@ -87,12 +93,12 @@ class HttpConnection:
         self._parser = httptools.HttpRequestParser(self)
         self._url = b""
         self._headers: list[tuple[bytes, bytes]] = []
-        self._head = -1  # bytes received for the current head; negative before the first
-        self._check_head_size = False  # whether the head needs a size check
+        self._header_bytes = -1  # bytes received for the current head; negative before the first
+        self._check_header_size = False  # whether the head needs a size check
         self._bytes_since_chunk = 0  # bytes received since the last body chunk
         self._framing = b""  # a synthetic head with the body's length, for a declined upgrade
-        self._receiving: HttpRequest | None = None  # the request whose body is being read
-        self._active: HttpRequest | None = None  # the request whose response is being written
+        self._incoming_request: HttpRequest | None = None  # the request whose body is being read
+        self._active_request: HttpRequest | None = None  # the request whose response is being written
         self._waiting: deque[HttpRequest] = deque()
         self._refusal: RefusedError | None = None  # the rejection to send after the queued requests
         self._paused = False
@@ -107,7 +113,7 @@ class HttpConnection:
         self.transport = transport
         self._client = _address(transport.get_extra_info("peername"))
         self._server = _address(transport.get_extra_info("sockname"))
-        self.deadline = self.site.now + HEAD_SECONDS
+        self.deadline = self.site.now + HEADER_TIMEOUT_SECONDS
         self.site.connected(self)
 
     def connection_lost(self, _error: Exception | None) -> None:
@@ -115,9 +121,9 @@ class HttpConnection:
         self.site.disconnected(self)
         if self._socket is not None:
             self._socket.disconnected()
-        if self._active is not None:
-            self._abandon(self._active)
-        self._active = None
+        if self._active_request is not None:
+            self._abandon(self._active_request)
+        self._active_request = None
         self._waiting.clear()
 
     def _abandon(self, request: HttpRequest) -> None:
@@ -127,7 +133,7 @@ class HttpConnection:
             self.site.withdraw(request)
 
     def eof_received(self) -> bool:
-        active = self._active
+        active = self._active_request
         if active is None or not active.complete or self.site.scheme == "https":  # TLS has no half-close
             return False
         self._half_closed = True
@@ -144,8 +150,8 @@ class HttpConnection:
         if self._socket is not None:
             self._socket.acknowledge()
             self.expect()
-        elif self._active is not None:
-            self._active.acknowledge()
+        elif self._active_request is not None:
+            self._active_request.acknowledge()
             self.expect()
         elif self._discard_until == FOREVER and not self.transport.is_closing():
             self._start_next()
@@ -158,33 +164,35 @@ class HttpConnection:
             if self._discard_until != FOREVER:
                 self.deadline = min(self.site.now + DISCARD_TIMEOUT_SECONDS, self._discard_until)
             return
-        if self._receiving is None:
-            if self._head <= 0 and self._active is None:
-                self.deadline = self.site.now + HEAD_SECONDS
-            self._head += len(data)
+        if self._incoming_request is None:
+            if self._header_bytes <= 0 and self._active_request is None:
+                self.deadline = self.site.now + HEADER_TIMEOUT_SECONDS
+            self._header_bytes += len(data)
         else:
             self._bytes_since_chunk += len(data)
-        self._check_head_size = self._head > HEAD or len(data) > HEAD
+        self._check_header_size = self._header_bytes > MAX_HEADER_BYTES or len(data) > MAX_HEADER_BYTES
         try:
             self._feed(data)
-            if self._bytes_since_chunk > HEAD:
-                raise RefusedError(431, f"too much data between body chunks (maximum {HEAD} bytes)")
-            if self._receiving is None and self._head > HEAD:
-                raise too_long(len(self._url))
+            if self._bytes_since_chunk > MAX_HEADER_BYTES:
+                raise RefusedError(
+                    431, f"too much data between body chunks (maximum {MAX_HEADER_BYTES} bytes)"
+                )
+            if self._incoming_request is None and self._header_bytes > MAX_HEADER_BYTES:
+                raise headers_too_long_error(len(self._url))
         except (httptools.HttpParserError, RefusedError) as error:
-            self._refuse_rest(_refusal(error, data))
+            self._reject_after_pending(_refusal(error, data))
             return
-        receiving = self._receiving
+        receiving = self._incoming_request
         if receiving is not None:
             if receiving.begun:
                 receiving.push()
                 self.expect()
-            elif receiving is self._active:
+            elif receiving is self._active_request:
                 self._begin(receiving)
             self.steer()
 
     def _feed(self, data: bytes) -> None:
-        """Feed bytes to the parser, which stops after each head that requests a protocol upgrade."""
+        """Feed bytes to the parser, and restart it after each request that asks for a protocol upgrade."""
         rest: bytes | memoryview = data
         while True:
             try:
@@ -205,15 +213,15 @@ class HttpConnection:
 
     # --- httptools' callbacks
     def on_url(self, url: bytes) -> None:
-        if self._receiving is None:
+        if self._incoming_request is None:
             self._url += url
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        if self._receiving is None:  # otherwise this is a trailer, which is ignored
+        if self._incoming_request is None:  # otherwise this is a trailer, which is ignored
             self._headers.append((name.lower(), value.rstrip()))
 
     def on_headers_complete(self) -> None:
-        if self._receiving is not None:  # the synthetic head from `_framing`
+        if self._incoming_request is not None:  # the synthetic head from `_framing`
             return
         parser, url, headers = self._parser, self._url, self._headers
         self._url, self._headers = b"", []
@@ -221,14 +229,14 @@ class HttpConnection:
         if version not in ("1.1", "1.0"):
             raise RefusedError(505, "unsupported HTTP version: use HTTP/1.1")
         method = parser.get_method().decode("ascii")
-        if self._check_head_size:
+        if self._check_header_size:
             check_size(url, headers)
         path, raw_path, query, length, chunked, expects = read_head(method, url, version, headers)
         if length > self.site.settings.body:
             raise RefusedError(
                 413, f"the request body is too large (maximum {self.site.settings.body} bytes)"
             )
-        self._head = 0
+        self._header_bytes = 0
         old = version == "1.0"
         keep = parser.should_keep_alive() and not self.site.draining and not (old and chunked)
         fields = (
@@ -245,7 +253,7 @@ class HttpConnection:
         if parser.should_upgrade():
             has_body = chunked or length > 0
             if (
-                self._active is None
+                self._active_request is None
                 and not (old or has_body)
                 and method == "GET"
                 and wants_websocket(headers)
@@ -255,14 +263,14 @@ class HttpConnection:
             framing = b"transfer-encoding: chunked" if chunked else b"content-length: %d" % length
             self._framing = b"POST / HTTP/1.1\r\n%b\r\n\r\n" % framing
         answer = Answer(head=method == "HEAD", old=old, keep=keep)
-        self._receiving = request = HttpRequest(self, fields, answer, length, expects)
-        if self._active is not None:
+        self._incoming_request = request = HttpRequest(self, fields, answer, length, expects)
+        if self._active_request is not None:
             self._waiting.append(request)
             return
-        self._active = request
+        self._active_request = request
 
     def on_body(self, body: bytes) -> None:
-        request = self._receiving
+        request = self._incoming_request
         assert request is not None
         self._bytes_since_chunk = 0
         request.expects = False
@@ -274,13 +282,13 @@ class HttpConnection:
         request.body += body
 
     def on_message_complete(self) -> None:
-        request = self._receiving
+        request = self._incoming_request
         if request is None or self._framing:  # a WebSocket, or a head whose body is still to be read
             return
-        self._receiving = None
+        self._incoming_request = None
         self._bytes_since_chunk = 0
         request.complete = True
-        if request is self._active:
+        if request is self._active_request:
             if request.begun:
                 request.push()
                 self.expect()
@@ -291,7 +299,7 @@ class HttpConnection:
     @property
     def asks(self) -> bool:
         """Whether the client has started a request that has no complete response yet."""
-        return self._head > 0 or bool(self._url) or self._active is not None
+        return self._header_bytes > 0 or bool(self._url) or self._active_request is not None
 
     def _begin(self, request: HttpRequest) -> None:
         request.begun = True
@@ -301,7 +309,7 @@ class HttpConnection:
 
     def expect(self) -> None:
         """Set the deadline for the client's next bytes."""
-        active = self._active
+        active = self._active_request
         if self.slow:  # `_expect_reading` has already set the deadline
             return
         if self._socket is not None:
@@ -318,7 +326,7 @@ class HttpConnection:
 
     def steer(self) -> None:
         """Apply backpressure: pause reading while requests or body data are queued, otherwise resume."""
-        receiving, paused = self._receiving, self._paused
+        receiving, paused = self._incoming_request, self._paused
         self.pause(pause=len(self._waiting) > 0 or (receiving is not None and receiving.full))
         if paused and not self._paused:
             self.expect()
@@ -344,14 +352,14 @@ class HttpConnection:
             return
         if not request.complete:
             request.dismiss()
-        self._active = None
+        self._active_request = None
         if not self.slow:
             self._start_next()
 
     def _start_next(self) -> None:
         """Start the next queued request. If there is none, wait for one or close the connection."""
         if self._waiting:
-            self._active = following = self._waiting.popleft()
+            self._active_request = following = self._waiting.popleft()
             self._begin(following)
             self.steer()
         elif self._refusal is not None:
@@ -360,14 +368,14 @@ class HttpConnection:
             self.part()
         else:
             self.deadline = self.site.now + (
-                HEAD_SECONDS if self._url or self._head > 0 else self.site.settings.idle
+                HEADER_TIMEOUT_SECONDS if self._url or self._header_bytes > 0 else self.site.settings.idle
             )
 
     def part(self) -> None:
         """Close the connection once all responses are sent and the client stops sending (invariant 4)."""
-        self._active = None
+        self._active_request = None
         self._waiting.clear()
-        sends = self._receiving is not None or self._head != 0 or self._socket is not None
+        sends = self._incoming_request is not None or self._header_bytes != 0 or self._socket is not None
         if sends and not self._half_closed:
             now = self.site.now
             self._discard_until = now + self.site.settings.idle
@@ -380,19 +388,19 @@ class HttpConnection:
         self._expect_reading()
         self.transport.close()
 
-    def _refuse_rest(self, refusal: RefusedError) -> None:
-        """Reject an invalid request once the requests before it have their responses."""
-        broken = self._receiving
-        if broken is not None and broken is not self._active:
+    def _reject_after_pending(self, refusal: RefusedError) -> None:
+        """Reject an invalid request after all earlier requests have been answered."""
+        broken = self._incoming_request
+        if broken is not None and broken is not self._active_request:
             self._waiting.remove(broken)
-        if self._active is None or broken is self._active:
+        if self._active_request is None or broken is self._active_request:
             self.refuse(refusal.status, refusal.words)
         else:
             self._refusal = refusal
 
     def refuse(self, status: int, why: str) -> None:
-        """Send an error response for the application, or abort if its response has already started."""
-        active, self._active = self._active, None
+        """Send an error response on the application's behalf, or abort if a response has already started."""
+        active, self._active_request = self._active_request, None
         if active is not None:
             self._abandon(active)
             if active.answer.begun:
@@ -405,7 +413,7 @@ class HttpConnection:
         if not self.transport.is_closing():
             is_head = active is not None and active.fields[0] == "HEAD"
             self.site.responses[status // 100] += 1
-            self.write(own_answer(status, why, self.site.date, head=is_head))
+            self.write(error_response(status, why, self.site.date, head=is_head))
             self.part()
 
     def expire(self) -> None:
@@ -425,19 +433,22 @@ class HttpConnection:
             self.transport.close()
 
     def drain(self, *, idle: bool) -> None:
-        """Close after the requests in progress. With `idle`, also close if there are none."""
+        """Close the connection after its current requests.
+
+        If `idle` is true, also close an idle connection.
+        """
         if self._socket is not None:
             self._socket.leave()
         elif idle and not self.asks:
             self.transport.close()
-        elif self._active is not None and not self._active.answer.begun:
-            self._active.answer.keep = False
+        elif self._active_request is not None and not self._active_request.answer.begun:
+            self._active_request.answer.keep = False
 
     def tick(self, now: float) -> None:
         """Check the deadlines. Called once a second."""
         if self._paused:
             (self._socket or self).steer()
-        request = self._socket or self._active
+        request = self._socket or self._active_request
         if request is not None and request.deadline < now and not self.transport.is_closing():
             if request.worker is not None:
                 request.worker.forget(request)
@@ -457,7 +468,7 @@ def _refusal(error: Exception, data: bytes) -> RefusedError:
         if not isinstance(cause, RefusedError):
             raise error
         return cause
-    if isinstance(error, httptools.HttpParserInvalidMethodError) and _FIRST_LINE.match(data):
+    if isinstance(error, httptools.HttpParserInvalidMethodError) and _REQUEST_LINE.match(data):
         return RefusedError(501, "unknown HTTP method")
     return RefusedError(400, "malformed HTTP request")
 

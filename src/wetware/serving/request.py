@@ -174,7 +174,7 @@ class HttpRequest:
 
         True if a full window of it is waiting for the application, or the worker has a large backlog.
         """
-        crowded = self.worker is not None and self.worker.crowded
+        crowded = self.worker is not None and self.worker.is_backlogged
         return crowded or len(self.body) + self._unacknowledged >= WINDOW
 
     @property

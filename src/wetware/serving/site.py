@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 from wetware.base.backoff import exponential
 from wetware.errors import ClosedError, WetwareError
-from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEAD_SECONDS, HttpConnection
+from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS, HttpConnection
 from wetware.serving.core.dispatcher import Dispatcher
 from wetware.serving.settings import DRAIN_GRACE_SECONDS
 from wetware.serving.worker import Worker
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from wetware.serving.request import PendingRequest
     from wetware.serving.settings import Serve
 
-__all__ = ["Running", "Site", "url_of"]
+__all__ = ["RunningProcess", "Site", "url_of"]
 
 log: Final = logging.getLogger("wetware.services")
 
@@ -50,7 +50,7 @@ START_SECONDS: Final = 120.0
 """How long a process may take to start its application."""
 
 
-class Running(Protocol):
+class RunningProcess(Protocol):
     """The interface that a site needs from a process."""
 
     def kill(self) -> object:
@@ -66,7 +66,7 @@ def url_of(settings: Serve, sockets: list[socket.socket]) -> str:
     return f"{settings.scheme}://{f'[{host}]' if ':' in host else host}:{port}"
 
 
-def _refuse_launch(_channel: Channel) -> Running:
+def _refuse_launch(_channel: Channel) -> RunningProcess:
     raise ClosedError("cannot start a process: this site is closed")
 
 
@@ -95,7 +95,7 @@ class Site:
         settings: Serve,
         sockets: list[socket.socket],
         tls: ssl.SSLContext | None,
-        launch: Callable[[Channel], Running],
+        launch: Callable[[Channel], RunningProcess],
     ) -> None:
         self.settings = settings
         self.scheme = settings.scheme
@@ -108,7 +108,7 @@ class Site:
         self._tls = tls
         self._launch = launch
         self._dispatcher: Dispatcher[Worker, PendingRequest] = Dispatcher(once=settings.fresh)
-        self.workers: dict[Worker, Running] = {}
+        self.workers: dict[Worker, RunningProcess] = {}
         self.connections: set[HttpConnection] = set()
         self.relayed: set[Any] = set()
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -119,7 +119,7 @@ class Site:
         self._has_served = False
         self._idle: asyncio.Event | None = None
         self._ready = asyncio.Event()
-        self._ending = asyncio.Event()
+        self._shutdown_started = asyncio.Event()
 
     @property
     def address(self) -> str:
@@ -133,7 +133,7 @@ class Site:
         return str(host), int(port)
 
     @property
-    def processes(self) -> list[Running]:
+    def processes(self) -> list[RunningProcess]:
         """The processes that currently run the application."""
         return list(self.workers.values())
 
@@ -154,7 +154,10 @@ class Site:
         return cast("asyncio.Protocol", HttpConnection(self))
 
     def _tls_options(self) -> dict[str, Any]:
-        times = {"ssl_handshake_timeout": HEAD_SECONDS, "ssl_shutdown_timeout": DISCARD_TIMEOUT_SECONDS}
+        times = {
+            "ssl_handshake_timeout": HEADER_TIMEOUT_SECONDS,
+            "ssl_shutdown_timeout": DISCARD_TIMEOUT_SECONDS,
+        }
         return {} if self._tls is None else {"ssl": self._tls, **times}
 
     async def ready(self) -> bool:
@@ -190,7 +193,7 @@ class Site:
             async with asyncio.timeout(grace):
                 await self._stop_listening()
                 await self._end_connections()
-                self._ending.set()
+                self._shutdown_started.set()
                 for worker in self.workers:
                     worker.stop()
                 if self._tasks:
@@ -239,7 +242,7 @@ class Site:
     async def close(self) -> None:
         """Kill all processes and abort all connections immediately."""
         self.draining = True
-        self._ending.set()
+        self._shutdown_started.set()
         self._ready.set()
         if self._timer is not None:
             self._timer.cancel()
@@ -266,7 +269,7 @@ class Site:
 
     async def _run(self) -> None:
         """Keep one process running for the lifetime of the site."""
-        while not self._ending.is_set():
+        while not self._shutdown_started.is_set():
             reason = await self._run_once()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
                 self._finish(1 if reason is None else reason.exit_status or 1)
@@ -276,7 +279,7 @@ class Site:
                     async with asyncio.timeout(
                         exponential(self._failures - 1, INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
                     ):
-                        await self._ending.wait()
+                        await self._shutdown_started.wait()
 
     async def _run_once(self) -> ExitReason | None:
         channel = Channel()

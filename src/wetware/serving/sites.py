@@ -217,9 +217,9 @@ def _listen(family: int, target: tuple[Any, ...]) -> socket.socket:
 
 _UNAVAILABLE_ERRNOS: Final = frozenset({errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT})
 _ERRNO_MESSAGES: Final = {
-    errno.EADDRINUSE: "another program listens there",
+    errno.EADDRINUSE: "another program is already listening on that address",
     errno.EADDRNOTAVAIL: "this machine has no such address",
-    errno.EACCES: "ports below 1024 are for privileged users",
+    errno.EACCES: "ports below 1024 require elevated privileges",
 }
 
 

@@ -49,9 +49,9 @@ PING_SECONDS: Final = 20.0
 CLOSING_SECONDS: Final = 5.0
 """How long the client may take to respond to Close."""
 _GOING_AWAY: Final = 1012
-_ABNORMAL: Final = 1006
-_TOO_LONG: Final = 1009
-_FAILED: Final = 1011
+_CLOSE_ABNORMAL: Final = 1006
+_CLOSE_TOO_LONG: Final = 1009
+_CLOSE_INTERNAL_ERROR: Final = 1011
 _HANDSHAKE_HEADERS: Final = re.compile(
     rb"^(?:connection|upgrade|content-length|transfer-encoding|sec-websocket-(?:accept|extensions|protocol))"
     rb": [^\r]*\r\n",
@@ -89,7 +89,7 @@ class WebSocket:
     __slots__ = (
         *(
             "_connection",
-            "_early",
+            "_early_data",
             "_fields",
             "_key",
             "_length",
@@ -106,7 +106,9 @@ class WebSocket:
         self._fields = fields
         self._key = b""
         self._protocol = Connection(ConnectionType.SERVER)
-        self._early: bytes | None = b""  # bytes received before the application accepted; None afterwards
+        self._early_data: bytes | None = (
+            b""  # bytes received before the application accepted; None afterwards
+        )
         self._fragments: list[Any] = []
         self._length = 0  # the total length of `_fragments`
         self._unacknowledged = 0  # message data sent to the application and not yet acknowledged
@@ -162,7 +164,7 @@ class WebSocket:
                         raise InvalidAnswerError("the application exceeded its flow control window")
                     if self._credit_due >= WINDOW // 4 and not self._connection.slow:
                         self.acknowledge()
-            elif kind == ACCEPT and self._early is not None:
+            elif kind == ACCEPT and self._early_data is not None:
                 self._accept(content)
             elif kind == CLOSE:
                 self._close(LENGTH.unpack_from(content)[0], content[4:].decode())
@@ -189,7 +191,7 @@ class WebSocket:
             b"HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: upgrade\r\n"
             b"sec-websocket-accept: %b\r\n%b\r\n" % (token, lines)
         )
-        early, self._early = self._early, None
+        early, self._early_data = self._early_data, None
         self.open = True
         self.deadline = FOREVER
         self._connection.expect()
@@ -216,7 +218,7 @@ class WebSocket:
 
     def lost(self, status: int, why: str) -> None:
         if self.open:
-            self._send_close(_FAILED, why[:100])
+            self._send_close(_CLOSE_INTERNAL_ERROR, why[:100])
         else:
             self._connection.refuse(status, why)
 
@@ -224,8 +226,8 @@ class WebSocket:
     def received(self, data: bytes) -> None:
         """Handle bytes from the client. They are buffered until the application accepts the WebSocket."""
         self._pinged = False
-        if self._early is not None:
-            self._early += data
+        if self._early_data is not None:
+            self._early_data += data
         else:
             try:
                 self._protocol.receive_data(data)
@@ -245,7 +247,7 @@ class WebSocket:
             self._fragments.append(event.data)
             self._length += len(event.data)
             if self._length > MAX_MESSAGE_LENGTH:
-                self._close_with(_TOO_LONG)
+                self._close_with(_CLOSE_TOO_LONG)
                 self._connection.part()
                 return False
             if event.message_finished:
@@ -284,8 +286,8 @@ class WebSocket:
     @property
     def _is_full(self) -> bool:
         """Whether the node should pause reading from the client."""
-        crowded = self.worker is not None and self.worker.crowded
-        waiting = self._unacknowledged + len(self._early or b"")
+        crowded = self.worker is not None and self.worker.is_backlogged
+        waiting = self._unacknowledged + len(self._early_data or b"")
         return crowded or waiting >= WINDOW or self._connection.slow
 
     def steer(self) -> None:
@@ -302,11 +304,11 @@ class WebSocket:
     def disconnected(self) -> None:
         """Notify the application that the connection is lost."""
         self.open = False
-        self._notify_closed(_ABNORMAL)
+        self._notify_closed(_CLOSE_ABNORMAL)
 
     def leave(self) -> None:
         """Close or reject the WebSocket, because the site is shutting down."""
-        if self._early is None:
+        if self._early_data is None:
             self._close_with(_GOING_AWAY)
         else:
             self._notify_closed(_GOING_AWAY)
@@ -314,7 +316,7 @@ class WebSocket:
 
     def expect(self) -> None:
         """Set the deadline for the client's next bytes."""
-        if self._early is None:
+        if self._early_data is None:
             seconds = PING_SECONDS if self.open else CLOSING_SECONDS
             self._connection.deadline = self._connection.site.now + seconds
         else:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.serving.core.dispatcher import Place
+from wetware.serving.core.dispatcher import WorkerSlot
 from wetware.serving.wire.records import GONE, HEADER, READY, STOP, to_program
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ MAX_BACKLOG_BYTES: Final = 8 << 20
 """The number of unread bytes above which a process's clients are paused."""
 
 
-class Worker(Place):
+class Worker(WorkerSlot):
     """A process that handles requests.
 
     Args:
@@ -67,7 +67,7 @@ class Worker(Place):
 
     # --- to the process
     @property
-    def crowded(self) -> bool:
+    def is_backlogged(self) -> bool:
         """Whether the process has such a large backlog that its clients should be paused."""
         return self._channel.unread > MAX_BACKLOG_BYTES
 
@@ -84,7 +84,10 @@ class Worker(Place):
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
 
     def say(self, kind: int, *rest: Any) -> None:
-        """Send a record of the given kind. The first of the other fields is the request's number."""
+        """Send a record to the process.
+
+        `rest` holds the record's fields, starting with the request number.
+        """
         if not self.busy:  # until the process has read the record
             self.busy = True
             self.since = self._site.now

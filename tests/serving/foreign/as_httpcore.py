@@ -7,7 +7,7 @@ import httpcore
 
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.services.http.connection import Connection
-from wetware.services.http.core.requests import Request, request_head, sent_headers
+from wetware.services.http.core.requests import Request, outgoing_headers, request_head
 from wetware.services.http.core.urls import parse_url
 
 
@@ -53,7 +53,7 @@ class HttpConnection:
             raise RuntimeError("another origin")
         self._busy = True
         try:
-            self._ours.send(request_head(asked, sent_headers(asked, ())[0]), has_body=method != "HEAD")
+            self._ours.send(request_head(asked, outgoing_headers(asked, ())[0]), has_body=method != "HEAD")
             while not self._ours.response.status and self._ours.is_open:
                 await self._feed()
             head = await self._ours.head()

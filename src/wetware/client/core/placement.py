@@ -9,8 +9,8 @@ Invariants:
 1. The choice is deterministic: ties are broken by peer id (test_placement_is_deterministic).
 2. A published load is a few seconds old, so a caller that places many programs must count its own placements.
    `spread` does so, and `placed` passes in earlier ones (test_spread_counts_earlier_placements).
-3. Data that would have to be sent to a node counts as load, up to `DISTANCE` if the node has none of it
-   (test_placement_prefers_nodes_that_have_the_data).
+3. Data that would have to be sent to a node counts as load, up to `MISSING_DATA_PENALTY` if the node has none
+   of it (test_placement_prefers_nodes_that_have_the_data).
 4. A node that publishes no load is assumed to have the average load (test_unknown_load_counts_as_average).
 5. If no node matches, the error names the condition that eliminated the last candidate
    (test_no_matching_node_raises).
@@ -45,7 +45,7 @@ __all__ = [
 ]
 
 
-DISTANCE: Final = 1.0
+MISSING_DATA_PENALTY: Final = 1.0
 """The load penalty for a node that has none of the required data."""
 
 
@@ -182,7 +182,7 @@ def least_loaded(
 
     def weight(node: Candidate) -> tuple[float, str]:
         load = node.load
-        far = parts.get(node.peer, 0.0) * DISTANCE
+        far = parts.get(node.peer, 0.0) * MISSING_DATA_PENALTY
         return (average if load is None else load) + counts.get(node.peer, 0) + far, node.peer
 
     return min(nodes, key=weight)

@@ -186,42 +186,42 @@ class Supervision:
             raise LocalError("intensity must be 0 or more, and period must be a positive number of seconds")
         self._children = [_Child(at, name, restart) for at, (name, restart) in enumerate(children.items())]
         self._by_name = {child.name: child for child in self._children}
-        self._alone = strategy == "one-for-one"
+        self._one_for_one = strategy == "one-for-one"
         self._strategy = strategy
         self._intensity = intensity
         self._period = period
         self._backoff = backoff or Backoff()
-        self._ends: deque[float] = deque()
-        self._gave_up = ""
-        self._closing = self._over = False
+        self._exit_times: deque[float] = deque()
+        self._give_up_reason = ""
+        self._closing = self._finished = False
         # The number of children in each state, and the number that are down permanently.
         self._count = Counter({_DOWN: len(self._children)})
-        self._done = 0
+        self._finished_count = 0
         # Two heaps, which may contain stale entries. `_to_stop` yields the last child first. `_to_start` is
         # ordered by restart time for `one-for-one`; otherwise by position, starting at `_not_before`.
         self._to_stop: list[int] = []
         self._to_start: list[tuple[float, int]] = []
         self._first = 0  # the first child whose initial start is still pending
         self._not_before = 0.0
-        if self._alone:
-            self._admit()
+        if self._one_for_one:
+            self._queue_first_start()
         else:
             self._to_start = [(0.0, child.at) for child in self._children]
 
     @property
     def wakes_at(self) -> float | None:
         """The time at which to call `advance`; None if no timer is needed."""
-        if self._over or self._count[_STOPPING] or self._next_to_stop() is not None:
+        if self._finished or self._count[_STOPPING] or self._next_to_stop() is not None:
             return None
         child = self._next_to_start()
         if child is None:
             return None
-        return child.not_before if self._alone else self._not_before
+        return child.not_before if self._one_for_one else self._not_before
 
     @property
     def complete(self) -> bool:
         """Whether every child that should be running is running."""
-        return self._count[_UP] + self._done == len(self._children)
+        return self._count[_UP] + self._finished_count == len(self._children)
 
     # --- what happens ---
     def begin(self, now: float) -> list[Instruction]:
@@ -236,9 +236,9 @@ class Supervision:
         """Report that a child has started."""
         child = self._by_name[name]
         if child.state == _STARTING:
-            self._enter(child, _UP)
+            self._set_state(child, _UP)
             child.since = now
-            self._begun(child)
+            self._mark_first_start(child)
         elif child.state != _STOPPING:
             raise InternalError(f"child {name!r} was reported as started while it is {child.state}")
         return self._step(now)
@@ -256,17 +256,19 @@ class Supervision:
         if child.state == _DOWN:
             raise InternalError(f"child {name!r} has ended twice")
         asked, was_up = child.state == _STOPPING, child.state == _UP
-        self._enter(child, _DOWN)
+        self._set_state(child, _DOWN)
         if asked or self._closing:
             pass
         elif child.restart == "temporary" or (child.restart == "transient" and normal):
-            self._forgo(child)
+            self._disable_restart(child)
         elif not child.to_stop:  # otherwise it was about to be stopped anyway
-            self._again(child, now, steady=was_up and now - child.since >= self._backoff.steady, why=why)
+            self._schedule_restart(
+                child, now, steady=was_up and now - child.since >= self._backoff.steady, why=why
+            )
         child.to_stop = False
         if child.waits:
-            heappush(self._to_start, (child.not_before if self._alone else 0.0, child.at))
-        self._begun(child)
+            heappush(self._to_start, (child.not_before if self._one_for_one else 0.0, child.at))
+        self._mark_first_start(child)
         return self._step(now)
 
     def stop(self, now: float) -> list[Instruction]:
@@ -275,13 +277,13 @@ class Supervision:
         return self._step(now)
 
     # --- decisions ---
-    def _again(self, child: _Child, now: float, *, steady: bool, why: str) -> None:
-        ends = self._ends
+    def _schedule_restart(self, child: _Child, now: float, *, steady: bool, why: str) -> None:
+        ends = self._exit_times
         ends.append(now)
         while ends[0] < now - self._period:
             ends.popleft()
         if len(ends) > self._intensity:
-            self._gave_up = (
+            self._give_up_reason = (
                 f"{child.name} {why}; restart limit exceeded: {len(ends)} exits within {self._period:g} s "
                 f"(maximum {self._intensity})"
             )
@@ -289,64 +291,64 @@ class Supervision:
             return
         child.failures = 1 if steady else child.failures + 1
         child.not_before = now + self._backoff.delay(child.failures)
-        if self._alone:
+        if self._one_for_one:
             return
         self._not_before = max(self._not_before, child.not_before)  # the other children share its backoff
         for other in self._children[0 if self._strategy == "one-for-all" else child.at :]:
             if other.restart == "temporary" and other.state != _DOWN:
-                self._forgo(other)
+                self._disable_restart(other)
             self._stop_later(other)
 
     def _close(self) -> None:
         self._closing = True
         for child in self._children:
-            self._forgo(child)
+            self._disable_restart(child)
             self._stop_later(child)
 
     def _step(self, now: float) -> list[Instruction]:
         """Return the instructions that are due now."""
-        if self._over or self._count[_STOPPING]:
+        if self._finished or self._count[_STOPPING]:
             return []
         last = self._next_to_stop()
         if last is not None:
             last.to_stop = False
-            self._enter(last, _STOPPING)
+            self._set_state(last, _STOPPING)
             return [Stop(last.name)]
         due = []
         while (child := self._next_to_start()) is not None:
-            if (child.not_before if self._alone else self._not_before) > now:
+            if (child.not_before if self._one_for_one else self._not_before) > now:
                 break
             heappop(self._to_start)
-            self._enter(child, _STARTING)
+            self._set_state(child, _STARTING)
             due.append(child.at)
         if due:
             return [Start(self._children[at].name) for at in sorted(due)]
-        if self._done == len(self._children):
-            self._over = True
-            return [GaveUp(self._gave_up)] if self._gave_up else [Finished()]
+        if self._finished_count == len(self._children):
+            self._finished = True
+            return [GaveUp(self._give_up_reason)] if self._give_up_reason else [Finished()]
         return []
 
     # --- the state of children ---
-    def _enter(self, child: _Child, state: str) -> None:
-        self._done -= child.state == _DOWN and not child.wanted
+    def _set_state(self, child: _Child, state: str) -> None:
+        self._finished_count -= child.state == _DOWN and not child.wanted
         self._count[child.state] -= 1
         child.state = state
         self._count[state] += 1
-        self._done += state == _DOWN and not child.wanted
+        self._finished_count += state == _DOWN and not child.wanted
 
-    def _forgo(self, child: _Child) -> None:
+    def _disable_restart(self, child: _Child) -> None:
         """Mark a child as never to be started again."""
-        self._done += child.waits
+        self._finished_count += child.waits
         child.wanted = False
 
-    def _begun(self, child: _Child) -> None:
+    def _mark_first_start(self, child: _Child) -> None:
         child.begun = True
-        if self._alone and child.at == self._first:
+        if self._one_for_one and child.at == self._first:
             self._first += 1
-            self._admit()
+            self._queue_first_start()
 
-    def _admit(self) -> None:
-        """Queue the next child for its initial start, now that all earlier children have had theirs."""
+    def _queue_first_start(self) -> None:
+        """Queue the next child for its first start, now that all earlier children have been started once."""
         if self._first < len(self._children):
             heappush(self._to_start, (0.0, self._first))
 
@@ -365,12 +367,12 @@ class Supervision:
     def _next_to_start(self) -> _Child | None:
         """Return the next child to start. Only `one-for-one` starts several children concurrently."""
         heap = self._to_start
-        if not self._alone and self._count[_STARTING]:
+        if not self._one_for_one and self._count[_STARTING]:
             return None
         while heap:
             time, at = heap[0]
             child = self._children[at]
-            if child.waits and (not self._alone or time == child.not_before):
+            if child.waits and (not self._one_for_one or time == child.not_before):
                 return child
             heappop(heap)
         return None

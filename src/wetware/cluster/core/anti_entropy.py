@@ -13,7 +13,7 @@ from __future__ import annotations
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.core.messages import Known
+from wetware.cluster.core.messages import BucketMembers
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -22,10 +22,10 @@ if TYPE_CHECKING:
     from wetware.cluster.core.messages import Digest
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["BUCKETS", "MAX_KNOWN", "Parts", "bucket_of", "is_comparable"]
+__all__ = ["BUCKETS", "MAX_MEMBERS_PER_MESSAGE", "MemberBuckets", "are_valid_buckets", "bucket_of"]
 
 BUCKETS: Final = 64
-MAX_KNOWN: Final = 512
+MAX_MEMBERS_PER_MESSAGE: Final = 512
 """The maximum number of members listed in one message."""
 
 
@@ -34,13 +34,13 @@ def bucket_of(peer: PeerId) -> int:
     return peer.binary[-1] % BUCKETS
 
 
-def is_comparable(buckets: Sequence[int]) -> bool:
+def are_valid_buckets(buckets: Sequence[int]) -> bool:
     """Return whether all bucket numbers are valid and distinct."""
     return all(bucket < BUCKETS for bucket in buckets) and len(set(buckets)) == len(buckets)
 
 
-class Parts:
-    """The members and hash of each bucket."""
+class MemberBuckets:
+    """The cluster's members, divided into buckets, with one hash per bucket."""
 
     __slots__ = ("_hashes", "_members")
 
@@ -71,8 +71,11 @@ class Parts:
         """Return the buckets whose hashes differ from another node's."""
         return [bucket for bucket, own in enumerate(self._hashes) if own != hashes[bucket]]
 
-    def compare(self, digest: Digest, random: Random) -> Known | None:
-        """Return the members of the buckets that differ from another node's digest, or None if none does."""
+    def compare(self, digest: Digest, random: Random) -> BucketMembers | None:
+        """Compare another node's digest with ours, and return our members in the buckets that differ.
+
+        Return None if all buckets match.
+        """
         if len(digest.buckets) != BUCKETS:
             return None
         differing = self.differing(digest.buckets)
@@ -81,10 +84,10 @@ class Parts:
         count = 0
         for bucket in differing:
             count += self.size(bucket)
-            if listed and count > MAX_KNOWN:
+            if listed and count > MAX_MEMBERS_PER_MESSAGE:
                 break
             listed.append(bucket)
-        return Known(tuple(listed), tuple(self.members(listed).items())) if listed else None
+        return BucketMembers(tuple(listed), tuple(self.members(listed).items())) if listed else None
 
     def members(self, buckets: Iterable[int]) -> dict[PeerId, int]:
         """Return the members of the given buckets, with their epochs."""

@@ -18,7 +18,7 @@ Invariants:
 3. A greeting to any session, or a message to an old session, is answered with a greeting and changes nothing:
    the sender must retry with the session that it received
    (test_greeting_is_stateless_and_its_reply_establishes_a_session). Replies are no larger than the greetings
-   that they answer and are rate-limited by `Budget`s, which prevents amplification attacks.
+   that they answer and are rate-limited by `TokenBucket`s, which prevents amplification attacks.
 4. `Datagrams.receive` never raises, whatever the input (test_corrupted_datagrams_are_dropped).
 5. All state that peers can cause to grow is bounded.
 6. No I/O, no clock, no randomness: time and random bytes are passed in.
@@ -39,10 +39,10 @@ from wetware.cluster.keys.identity import PeerId
 if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
 
-__all__ = ["HEAD_BYTES", "MAX_DATAGRAM", "SESSION_BYTES", "Budget", "Datagrams", "Heard"]
+__all__ = ["HEADER_BYTES", "MAX_DATAGRAM", "SESSION_BYTES", "Datagrams", "ReceivedDatagram", "TokenBucket"]
 
-_HEAD: Final = Struct(">32sQQQ")
-HEAD_BYTES: Final = OVERHEAD + _HEAD.size
+_HEADER: Final = Struct(">32sQQQ")
+HEADER_BYTES: Final = OVERHEAD + _HEADER.size
 """The per-datagram overhead in bytes."""
 SESSION_BYTES: Final = 8
 MAX_DATAGRAM: Final = 65_000
@@ -51,52 +51,52 @@ _WINDOW: Final = 1024
 _MAX_WINDOWS: Final = 16_384
 
 
-class Budget:
+class TokenBucket:
     """A token bucket that allows `rate` actions per second, in bursts of up to `burst`."""
 
-    __slots__ = ("_left", "_then", "burst", "rate")
+    __slots__ = ("_last_refill", "_tokens", "burst", "rate")
 
     def __init__(self, rate: float, burst: float) -> None:
         self.rate = rate
         self.burst = burst
-        self._left = burst
-        self._then: float | None = None
+        self._tokens = burst
+        self._last_refill: float | None = None
 
     def take(self, now: float) -> bool:
         """Take a token. Return False if none is available."""
-        if self._then is not None:
-            self._left = min(self.burst, self._left + max(now - self._then, 0.0) * self.rate)
-        self._then = now
-        if self._left < 1:
+        if self._last_refill is not None:
+            self._tokens = min(self.burst, self._tokens + max(now - self._last_refill, 0.0) * self.rate)
+        self._last_refill = now
+        if self._tokens < 1:
             return False
-        self._left -= 1
+        self._tokens -= 1
         return True
 
 
 class Window:
     """The replay window of one session: the counters that have been received."""
 
-    __slots__ = ("_heard", "_highest")
+    __slots__ = ("_highest", "_received_bits")
 
     def __init__(self) -> None:
         self._highest = -1
-        self._heard = 0  # bit i: counter highest - i
+        self._received_bits = 0  # bit i: counter highest - i
 
     def take(self, counter: int) -> bool:
         """Mark a counter as received. Return False if it is a duplicate or older than the window."""
         ahead = counter - self._highest
         if ahead > 0:
-            self._heard = (self._heard << min(ahead, _WINDOW) | 1) & (1 << _WINDOW) - 1
+            self._received_bits = (self._received_bits << min(ahead, _WINDOW) | 1) & (1 << _WINDOW) - 1
             self._highest = counter
             return True
-        if -ahead >= _WINDOW or self._heard >> -ahead & 1:
+        if -ahead >= _WINDOW or self._received_bits >> -ahead & 1:
             return False
-        self._heard |= 1 << -ahead
+        self._received_bits |= 1 << -ahead
         return True
 
 
 @dataclass(frozen=True, slots=True)
-class Heard:
+class ReceivedDatagram:
     """A received and decrypted datagram.
 
     Attributes:
@@ -156,11 +156,11 @@ class Datagrams:
         return peer in self._sessions
 
     def greeting(self, nonce: bytes) -> bytes:
-        """Return a greeting for an unknown node. `nonce` is 24 random bytes, as in the other methods."""
+        """Return a greeting for a node whose session is not known yet. `nonce` must be 24 random bytes."""
         return self._seal(0, b"", nonce)
 
-    def reply(self, heard: Heard, nonce: bytes) -> bytes:
-        """Return the greeting that answers a datagram whose `reply` is set."""
+    def reply(self, heard: ReceivedDatagram, nonce: bytes) -> bytes:
+        """Return the greeting to send in response to a datagram that has `reply` set."""
         return self._seal(heard.session, b"", nonce)
 
     def message(self, to: PeerId, message: bytes, nonce: bytes) -> bytes:
@@ -169,12 +169,12 @@ class Datagrams:
 
     def _seal(self, theirs: int, message: bytes, nonce: bytes) -> bytes:
         self._counter += 1
-        head = _HEAD.pack(self.me.public_key, self._session, self._counter, theirs)
+        head = _HEADER.pack(self.me.public_key, self._session, self._counter, theirs)
         return self.ring.seal(self._purpose, head + message, nonce)
 
-    def receive(self, datagram: bytes) -> Heard | None:
-        """Open a datagram. Return None if it is foreign, replayed or irrelevant."""
-        if not HEAD_BYTES <= len(datagram) <= MAX_DATAGRAM:
+    def receive(self, datagram: bytes) -> ReceivedDatagram | None:
+        """Decrypt a datagram. Return None if it is from another cluster, is a replay, or needs no action."""
+        if not HEADER_BYTES <= len(datagram) <= MAX_DATAGRAM:
             self.foreign += 1
             return None
         try:
@@ -182,9 +182,9 @@ class Datagrams:
         except SealError:
             self.foreign += 1
             return None
-        key, session, counter, mine = _HEAD.unpack_from(content)
+        key, session, counter, mine = _HEADER.unpack_from(content)
         sender = PeerId.of_public_key(key)
-        message = content[_HEAD.size :]
+        message = content[_HEADER.size :]
         if sender == self.me or not session:
             return None
         if not self._window(sender, session).take(counter):
@@ -192,12 +192,12 @@ class Datagrams:
             return None
         if mine != self._session:
             # a greeting to any session, or a message for an earlier run of this node or for another node
-            return Heard(sender, reply=True, session=session) if message or not mine else None
+            return ReceivedDatagram(sender, reply=True, session=session) if message or not mine else None
         self._sessions[sender] = session
         self._sessions.move_to_end(sender)
         if len(self._sessions) > _MAX_WINDOWS:
             self._sessions.popitem(last=False)
-        return Heard(sender, message, met=not message)
+        return ReceivedDatagram(sender, message, met=not message)
 
     def _window(self, sender: PeerId, session: int) -> Window:
         window = self._windows.get((sender, session))

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.core.messages import in_messages
+from wetware.cluster.core.messages import split_into_messages
 
 if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
@@ -36,31 +36,31 @@ class Dissemination:
     """The rumours that one node forwards.
 
     Attributes:
-        next_gathered: the time of the next round that includes the batched heartbeats.
+        next_batch_time: the time of the next round that includes the batched heartbeats.
     """
 
-    __slots__ = ("_changes", "_deaths", "_gathered", "_passed_on", "next_gathered")
+    __slots__ = ("_batched_heartbeats", "_changes", "_deaths", "_forwarded_versions", "next_batch_time")
 
     def __init__(self, now: float) -> None:
-        self.next_gathered = now
+        self.next_batch_time = now
         self._changes: dict[PeerId, int] = {}  # changed nodes, and their remaining rounds
         self._deaths: dict[PeerId, int] = {}  # dead nodes, and their remaining rounds
-        self._gathered: dict[PeerId, Record] = {}
-        self._passed_on: dict[PeerId, tuple[int, int]] = {}  # the newest version forwarded, by node
+        self._batched_heartbeats: dict[PeerId, Record] = {}
+        self._forwarded_versions: dict[PeerId, tuple[int, int]] = {}  # the newest version forwarded, by node
 
     # --- what is to be passed on ---
     def changed(self, beat: Heartbeat) -> None:
         """Forward the heartbeat of a node that has joined, or whose metadata has changed."""
-        self._passed_on[beat.peer] = beat.version
+        self._forwarded_versions[beat.peer] = beat.version
         self._changes[beat.peer] = URGENT_ROUNDS
 
     def renewed(self, record: Record) -> None:
         """Forward a routine heartbeat in the next batch."""
-        self._passed_on[record.beat.peer] = record.beat.version
-        self._gathered[record.beat.peer] = record
+        self._forwarded_versions[record.beat.peer] = record.beat.version
+        self._batched_heartbeats[record.beat.peer] = record
 
     def died(self, peer: PeerId) -> None:
-        """Forward a node's obituary."""
+        """Schedule a node's death notice (obituary) for forwarding."""
         self._deaths[peer] = URGENT_ROUNDS
 
     def lives(self, peer: PeerId) -> None:
@@ -70,17 +70,19 @@ class Dissemination:
     def forget(self, peer: PeerId) -> None:
         """Stop forwarding the heartbeats of a removed node."""
         self._changes.pop(peer, None)
-        self._gathered.pop(peer, None)
-        self._passed_on.pop(peer, None)
+        self._batched_heartbeats.pop(peer, None)
+        self._forwarded_versions.pop(peer, None)
 
-    def has_passed_on(self, beat: Heartbeat) -> bool:
+    def has_forwarded(self, beat: Heartbeat) -> bool:
         """Return whether this heartbeat, or a newer one from its node, was already forwarded."""
-        return beat.version <= self._passed_on.get(beat.peer, (-1, -1))
+        return beat.version <= self._forwarded_versions.get(beat.peer, (-1, -1))
 
     # --- a round ---
     def is_due(self, at: float) -> bool:
         """Return whether anything is due to be forwarded."""
-        return bool(self._changes or self._deaths or (self._gathered and at >= self.next_gathered))
+        return bool(
+            self._changes or self._deaths or (self._batched_heartbeats and at >= self.next_batch_time)
+        )
 
     def round(
         self, table: Table, tombstones: Tombstones, now: float, *, at: float, gather: float
@@ -95,12 +97,12 @@ class Dissemination:
             gather: seconds until the next round that includes batched heartbeats, if this one does.
         """
         records = [record for peer in self._changes if (record := table.get(peer)) is not None]
-        if at >= self.next_gathered:
-            records += self._gathered.values()
-            self._gathered.clear()
-            self.next_gathered = at + gather
+        if at >= self.next_batch_time:
+            records += self._batched_heartbeats.values()
+            self._batched_heartbeats.clear()
+            self.next_batch_time = at + gather
         beats = [(record.beat, max(now - record.heard, 0.0)) for record in records]
         deaths = [obituary for peer in self._deaths if (obituary := tombstones.obituary(peer)) is not None]
         self._changes = {peer: left - 1 for peer, left in self._changes.items() if left > 1}
         self._deaths = {peer: left - 1 for peer, left in self._deaths.items() if left > 1}
-        return in_messages(beats, deaths, spread=True)
+        return split_into_messages(beats, deaths, spread=True)

@@ -25,11 +25,11 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["Detector", "Findings"]
+__all__ = ["Detector", "TimeoutResults"]
 
 
 @dataclass(frozen=True, slots=True)
-class Findings:
+class TimeoutResults:
     """The nodes whose state changed because a timeout expired.
 
     Attributes:
@@ -49,21 +49,21 @@ class Detector:
         dead_after: seconds of silence after which it is declared dead.
     """
 
-    __slots__ = ("_heard", "_multipliers", "_suspects", "dead_after", "suspect_after")
+    __slots__ = ("_last_heard", "_multipliers", "_suspects", "dead_after", "suspect_after")
 
     def __init__(self, suspect_after: float, dead_after: float) -> None:
         if not 0 < suspect_after < dead_after:
             raise LocalError("suspect_after must be greater than 0 and less than dead_after")
         self.suspect_after = suspect_after
         self.dead_after = dead_after
-        self._heard: dict[PeerId, float] = {}
+        self._last_heard: dict[PeerId, float] = {}
         self._multipliers: dict[PeerId, int] = {}  # the timeout multiplier of each lagging node
         self._suspects: set[PeerId] = set()
 
     @property
     def watched(self) -> frozenset[PeerId]:
         """The nodes that are watched."""
-        return frozenset(self._heard)
+        return frozenset(self._last_heard)
 
     @property
     def suspects(self) -> frozenset[PeerId]:
@@ -76,9 +76,12 @@ class Detector:
         return max(self._multipliers.values(), default=1)
 
     def watch(self, peer: PeerId, now: float, lag: int = 0) -> None:
-        """Start watching a node, as if it had just been heard. No effect if it is already watched."""
-        if peer not in self._heard:
-            self._heard[peer] = now
+        """Start watching a node, as if its heartbeat had just arrived.
+
+        Does nothing if it is already watched.
+        """
+        if peer not in self._last_heard:
+            self._last_heard[peer] = now
             self._set_lag(peer, lag)
 
     def _set_lag(self, peer: PeerId, lag: int) -> None:
@@ -89,7 +92,7 @@ class Detector:
 
     def unwatch(self, peer: PeerId) -> None:
         """Stop watching a node."""
-        self._heard.pop(peer, None)
+        self._last_heard.pop(peer, None)
         self._multipliers.pop(peer, None)
         self._suspects.discard(peer)
 
@@ -102,13 +105,13 @@ class Detector:
             now: the current time.
             lag: the lag that the node has published.
         """
-        last = self._heard.get(peer)
+        last = self._last_heard.get(peer)
         if last is None:
             return False
         self._set_lag(peer, lag)
         if at <= last:
             return False
-        self._heard[peer] = at
+        self._last_heard[peer] = at
         if peer in self._suspects and now - at < self.suspect_after * (1 + lag):
             self._suspects.discard(peer)
             return True
@@ -116,17 +119,17 @@ class Detector:
 
     def suspect(self, peer: PeerId, now: float) -> bool:
         """Suspect a watched node immediately. Return False if it is unwatched or already suspected."""
-        last = self._heard.get(peer)
+        last = self._last_heard.get(peer)
         if last is None or peer in self._suspects:
             return False
-        self._heard[peer] = min(last, now - self.suspect_after * self._multipliers.get(peer, 1))
+        self._last_heard[peer] = min(last, now - self.suspect_after * self._multipliers.get(peer, 1))
         self._suspects.add(peer)
         return True
 
-    def advance(self, now: float) -> Findings:
+    def advance(self, now: float) -> TimeoutResults:
         """Advance the clock, and return the newly suspected and newly dead nodes."""
         suspected, dead = [], []
-        for peer, last in self._heard.items():
+        for peer, last in self._last_heard.items():
             silence = now - last
             if silence >= self.suspect_after:  # skip the lookup in the common case
                 silence /= self._multipliers.get(peer, 1)
@@ -139,4 +142,4 @@ class Detector:
         self._suspects.update(suspected)
         for peer in dead:
             self.unwatch(peer)
-        return Findings(tuple(suspected), tuple(dead))
+        return TimeoutResults(tuple(suspected), tuple(dead))

@@ -42,16 +42,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.core.anti_entropy import is_comparable
+from wetware.cluster.core.anti_entropy import are_valid_buckets
 from wetware.cluster.core.dissemination import Dissemination
-from wetware.cluster.core.indirect_probes import Inquiries
+from wetware.cluster.core.indirect_probes import IndirectProbes
 from wetware.cluster.core.local_health import MAX_LAG, Clock, LocalHealth
 from wetware.cluster.core.member_list import MemberList
 from wetware.cluster.core.messages import (
+    BucketMembers,
     Digest,
     Instruction,
     Joined,
-    Known,
     Left,
     Message,
     News,
@@ -62,11 +62,11 @@ from wetware.cluster.core.messages import (
     Superseded,
     Suspected,
     Updated,
-    in_messages,
+    split_into_messages,
 )
 from wetware.cluster.core.own_heartbeat import OwnHeartbeat
-from wetware.cluster.core.routing_table import Record, TableFullError, Upserted
-from wetware.cluster.core.settings import Settings, Voice
+from wetware.cluster.core.routing_table import Record, TableFullError, UpsertOutcome
+from wetware.cluster.core.settings import GossipSigner, Settings
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -82,7 +82,7 @@ MIN_REPLY_GAP: Final = 0.2
 """The minimum time in seconds between two new heartbeats that are created in reply to probes."""
 MAX_OVERDUE: Final = 8
 """The maximum number of overdue nodes probed at once. More probes would only add load to a slow cluster."""
-_NO_CHANGE: Final = frozenset({Upserted.RENEWED, Upserted.DUPLICATE, Upserted.STALE})
+_NO_CHANGE: Final = frozenset({UpsertOutcome.RENEWED, UpsertOutcome.DUPLICATE, UpsertOutcome.STALE})
 
 
 class Gossip:
@@ -97,7 +97,7 @@ class Gossip:
     def __init__(
         self,
         me: PeerId,
-        voice: Voice,
+        voice: GossipSigner,
         epoch: int,
         random: Random,
         now: float,
@@ -127,20 +127,20 @@ class Gossip:
             self.member_list.tombstones,
         )
         self.contacts = tuple(peer for peer in contacts if peer != me)
-        self._voice = voice
+        self._signer = voice
         self._random = random
         self._clock = Clock()
         self._local_health = LocalHealth(self.settings.tick, self.settings.interval)
         self._own = OwnHeartbeat(self.member_list, self.settings, voice, epoch)
-        self._inquiries = Inquiries(2 * self.settings.observers)
+        self._indirect_probes = IndirectProbes(2 * self.settings.observers)
         self._next_beat = self._next_refresh = self._advanced = self._local_health.read(now)
         self._dissemination = Dissemination(self._advanced)
         now = self._clock.read(now)
-        self._next_sync = self._next_call = self._next_overdue = now
+        self._next_sync = self._next_contact = self._next_overdue = now
         self._last_heard = now
         self._skipped_check = False
         self._contact_interval = self.settings.interval / 3
-        self._out: list[Instruction] = []
+        self._instructions: list[Instruction] = []
 
     # --- what the node asks ----------------------------------------------------------------------------
 
@@ -166,9 +166,9 @@ class Gossip:
         known = self.member_list.version(beat.peer)
         if known is None or beat.version > known or beat.epoch < known[0]:
             return True
-        return spread and beat.peer in self.table and not self._dissemination.has_passed_on(beat)
+        return spread and beat.peer in self.table and not self._dissemination.has_forwarded(beat)
 
-    def is_sad_news(self, obituary: Obituary) -> bool:
+    def is_new_obituary(self, obituary: Obituary) -> bool:
         """Return whether an obituary would change anything. If not, its signature need not be verified."""
         tombstone = self._tombstones.get(obituary.peer)
         return obituary.peer in self.table or (tombstone is not None and obituary.version > tombstone.version)
@@ -183,7 +183,7 @@ class Gossip:
     def leave(self, now: float) -> list[Instruction]:
         """Return the messages that announce this node's departure. No method may be called afterwards."""
         now = self._clock.read(now)
-        obituary = self._voice.obituary(self.me, self.epoch, self._own.seq)
+        obituary = self._signer.obituary(self.me, self.epoch, self._own.seq)
         told = self.members
         if len(told) > 4 * self.settings.fanout:
             told = self._random.sample(told, 4 * self.settings.fanout)
@@ -222,7 +222,7 @@ class Gossip:
             wait = settings.interval * self._random.uniform(0.9, 1.0)
             self._next_beat = machine + wait * (1 + self.lag)
             beat = News((self._own.current(now),))
-            self._out += [Send(peer, beat) for peer in self._ring.after(settings.observers)]
+            self._instructions += [Send(peer, beat) for peer in self._ring.after(settings.observers)]
         if machine >= self._next_refresh:
             if len(self._ring) > settings.observers + 1:  # otherwise every node is an observer
                 self._dissemination.renewed(Record(self._own.current(now)[0], now))
@@ -233,27 +233,27 @@ class Gossip:
         self._skipped_check = self._clock.stalled and not self._skipped_check
         if not self._skipped_check:
             self._detect_failures(now)
-        for peer in self._inquiries.due(self.detector.suspects, now):
+        for peer in self._indirect_probes.due(self.detector.suspects, now):
             self._probe(peer, now)
         if now >= self._next_overdue:
             self._next_overdue = now + settings.interval
-            self._ask_overdue(now)
+            self._probe_overdue(now)
         if now >= self._next_sync:
             self._next_sync = now + settings.sync * self._random.uniform(0.5, 1.0)
             for peer in self._ring.some(self._random, 1):
                 self._send(peer, Digest(self._parts.hashes))
-        if now >= self._next_call:
+        if now >= self._next_contact:
             # while alone, retry with exponential backoff
             self._contact_interval = (
                 settings.sync if len(self._ring) > 1 else min(self._contact_interval * 1.5, settings.sync)
             )
-            self._next_call = now + self._contact_interval * self._random.uniform(0.5, 1.0)
-            self._call(now)
+            self._next_contact = now + self._contact_interval * self._random.uniform(0.5, 1.0)
+            self._contact_absent_node(now)
         if self._dissemination.is_due(machine):
-            self._pass_on(now, machine)
+            self._forward_rumours(now, machine)
         return self._take_instructions()
 
-    def _pass_on(self, now: float, machine: float) -> None:
+    def _forward_rumours(self, now: float, machine: float) -> None:
         targets = self._ring.some(self._random, self.settings.fanout)
         if not targets:
             return
@@ -261,13 +261,13 @@ class Gossip:
         for message in self._dissemination.round(
             self.table, self._tombstones, now, at=machine, gather=gather
         ):
-            self._out += [Send(peer, message) for peer in targets]
+            self._instructions += [Send(peer, message) for peer in targets]
 
     def _detect_failures(self, now: float) -> None:
         """Remove expired and dead nodes, and probe new suspects."""
         for record in self.table.advance(now):
-            self._gone(record.beat.peer, record.beat.version, now, None)
-            self._out.append(Left(record.beat.peer, "expired"))
+            self._remove_member(record.beat.peer, record.beat.version, now, None)
+            self._instructions.append(Left(record.beat.peer, "expired"))
         found = self.detector.advance(now)
         for peer in found.suspected:
             self._suspect(peer, now)
@@ -289,37 +289,39 @@ class Gossip:
 
     # --- coming and going ------------------------------------------------------------------------------
 
-    def _gone(self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None) -> None:
+    def _remove_member(
+        self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None
+    ) -> None:
         """Remove a node from the membership, and leave a tombstone."""
         self.member_list.bury(peer, version, now, obituary)
         self._dissemination.forget(peer)
-        self._inquiries.forget(peer)
+        self._indirect_probes.forget(peer)
         if obituary is not None:
             self._dissemination.died(peer)
 
     def _declare_dead(self, peer: PeerId, now: float, *, isolated: bool) -> None:
-        """Remove a watched node that timed out. Spread its obituary unless this node is `isolated`."""
+        """Remove a watched node that timed out, and announce its death unless this node is `isolated`."""
         record = self.table.get(peer)
         if record is None:
             return
-        obituary = None if isolated else self._voice.obituary(peer, *record.beat.version)
-        self._gone(peer, record.beat.version, now, obituary)
-        self._out.append(Left(peer, "dead"))
+        obituary = None if isolated else self._signer.obituary(peer, *record.beat.version)
+        self._remove_member(peer, record.beat.version, now, obituary)
+        self._instructions.append(Left(peer, "dead"))
 
     def _suspect(self, peer: PeerId, now: float) -> None:
-        self._out.append(Suspected(peer))
+        self._instructions.append(Suspected(peer))
         self._probe(peer, now)
 
     def _probe(self, peer: PeerId, now: float) -> None:
         record = self.table.get(peer)
         if record is None:
             return
-        self._inquiries.asked(peer, now + self.settings.interval / 2 * (1 + record.beat.lag))
+        self._indirect_probes.asked(peer, now + self.settings.interval / 2 * (1 + record.beat.lag))
         probe = Probe(peer, record.beat.version, self.me)
         for asked in (peer, *self._ring.some(self._random, self.settings.helpers, peer)):
             self._send(asked, probe)
 
-    def _ask_overdue(self, now: float) -> None:
+    def _probe_overdue(self, now: float) -> None:
         """Probe nodes whose heartbeats are overdue, since rumours do not reach every node."""
         overdue = [
             record.beat
@@ -330,18 +332,18 @@ class Gossip:
             overdue = self._random.sample(overdue, MAX_OVERDUE)
         for beat in overdue:
             self._send(beat.peer, Probe(beat.peer, beat.version, self.me))
-        self._inquiries.expire(now)
+        self._indirect_probes.expire(now)
 
     def _send(self, to: PeerId, message: Message) -> None:
         if to != self.me:
-            self._out.append(Send(to, message))
+            self._instructions.append(Send(to, message))
 
     def _take_instructions(self) -> list[Instruction]:
-        out, self._out = self._out, []
+        out, self._instructions = self._instructions, []
         return out
 
-    def _call(self, now: float) -> None:
-        """Contact a random seed or dead node that is not in the table. This heals partitions."""
+    def _contact_absent_node(self, now: float) -> None:
+        """Contact a random seed or dead node that is missing from the table, to heal partitions."""
         self._tombstones.forget(now - self.settings.tombstone)
         absent = [peer for peer in (*self.contacts, *self._tombstones) if peer not in self.table]
         if absent:
@@ -360,21 +362,23 @@ class Gossip:
         match message:
             case News():
                 for beat, age in message.beats:
-                    self._heard(sender, beat, max(age, 0.0), now, spread=message.spread)
+                    self._handle_heartbeat(sender, beat, max(age, 0.0), now, spread=message.spread)
                 for obituary in message.obituaries:
                     self._handle_obituary(sender, obituary, now)
             case Probe():
-                self._probed_by(sender, message, now)
+                self._handle_probe(sender, message, now)
             case Digest():
                 self._compare(sender, message)
-            case Known():
+            case BucketMembers():
                 self._exchange(sender, message, now)
         return self._take_instructions()
 
-    def _heard(self, sender: PeerId, beat: Heartbeat, age: float, now: float, *, spread: bool) -> None:
+    def _handle_heartbeat(
+        self, sender: PeerId, beat: Heartbeat, age: float, now: float, *, spread: bool
+    ) -> None:
         peer = beat.peer
         if peer == self.me:
-            self._heard_myself(beat, now)
+            self._handle_own_heartbeat(beat, now)
             return
         tombstone = self._tombstones.get(peer)
         if tombstone is not None:
@@ -387,41 +391,41 @@ class Gossip:
             outcome = self.member_list.take(beat, now, now - age)
         except TableFullError:
             return
-        if outcome is Upserted.STALE and sender == peer:
+        if outcome is UpsertOutcome.STALE and sender == peer:
             known = self.member_list.beats([peer], now)
             if beat.epoch < known[0][0].epoch:
                 # The node restarted with an older epoch than its last one and would be ignored, so send it
                 # the newer epoch.
                 self._send(sender, News(tuple(known)))
-        if spread and outcome in _NO_CHANGE and not self._dissemination.has_passed_on(beat):
+        if spread and outcome in _NO_CHANGE and not self._dissemination.has_forwarded(beat):
             # As an observer, this node already has a newer heartbeat. It still forwards the older one,
             # because nodes that already have that would spread a newer one again.
             self._dissemination.renewed(Record(beat, now - age))
         if not outcome.is_news:
             return
-        if outcome is Upserted.ADDED:
+        if outcome is UpsertOutcome.ADDED:
             self._dissemination.lives(peer)
             # a new member suggests that there are more to discover, so run anti-entropy soon
             soon = self.settings.interval * self._random.uniform(0.2, 0.5)
             self._next_sync = min(self._next_sync, now + soon)
-            self._out.append(Joined(peer))
-        elif outcome is not Upserted.RENEWED:
-            self._out.append(Updated(peer, restarted=outcome is Upserted.RESTARTED))
+            self._instructions.append(Joined(peer))
+        elif outcome is not UpsertOutcome.RENEWED:
+            self._instructions.append(Updated(peer, restarted=outcome is UpsertOutcome.RESTARTED))
         if self.member_list.heard(beat, now - age, now):
-            self._out.append(Recovered(peer))
-        if spread and outcome is not Upserted.RENEWED:
+            self._instructions.append(Recovered(peer))
+        if spread and outcome is not UpsertOutcome.RENEWED:
             self._dissemination.changed(beat)
-        for origin in self._inquiries.answered(peer, now):
+        for origin in self._indirect_probes.answered(peer, now):
             self._send(origin, News(((beat, age),)))
 
-    def _heard_myself(self, beat: Heartbeat, now: float) -> None:
+    def _handle_own_heartbeat(self, beat: Heartbeat, now: float) -> None:
         """Handle a heartbeat signed with this node's own key.
 
         A newer epoch means that the clock was ahead during an earlier run.
         """
         if self._own.supersede(beat):
             self._announce(now)
-            self._out.append(Superseded(self.epoch, self._own.superseded))
+            self._instructions.append(Superseded(self.epoch, self._own.superseded))
 
     def _announce(self, now: float) -> None:
         """Renew this node's heartbeat, and spread it at once."""
@@ -432,7 +436,7 @@ class Gossip:
         peer = obituary.peer
         if peer == self.me:
             if obituary.epoch == self.epoch:
-                if self._own.outlive(obituary):
+                if self._own.refute_obituary(obituary):
                     self._announce(now)
                 self._send(sender, News((self._own.current(now),)))
             return
@@ -461,10 +465,10 @@ class Gossip:
             if self.member_list.doubt(peer, now):
                 self._suspect(peer, now)
             return
-        self._gone(peer, max(record.beat.version, obituary.version), now, obituary)
-        self._out.append(Left(peer, "left" if obituary.by == peer else "dead"))
+        self._remove_member(peer, max(record.beat.version, obituary.version), now, obituary)
+        self._instructions.append(Left(peer, "left" if obituary.by == peer else "dead"))
 
-    def _probed_by(self, sender: PeerId, probe: Probe, now: float) -> None:
+    def _handle_probe(self, sender: PeerId, probe: Probe, now: float) -> None:
         if probe.peer == self.me:
             if now - self._own.said >= MIN_REPLY_GAP:
                 self._own.renew(now, self.lag)
@@ -483,7 +487,7 @@ class Gossip:
             return
         if probe.origin == sender and record is not None:
             until = now + self.settings.dead_after * (1 + record.beat.lag)
-            if self._inquiries.wait(probe.peer, sender, until):
+            if self._indirect_probes.wait(probe.peer, sender, until):
                 self._send(probe.peer, probe)
 
     def _compare(self, sender: PeerId, digest: Digest) -> None:
@@ -491,15 +495,15 @@ class Gossip:
         if known is not None:
             self._send(sender, known)
 
-    def _exchange(self, sender: PeerId, known: Known, now: float) -> None:
-        if not is_comparable(known.buckets):
+    def _exchange(self, sender: PeerId, known: BucketMembers, now: float) -> None:
+        if not are_valid_buckets(known.buckets):
             return
         mine, theirs = self._parts.members(known.buckets), dict(known.members)
         beats = self.member_list.beats([p for p, epoch in mine.items() if theirs.get(p, -1) < epoch], now)
-        for message in in_messages(beats, self.member_list.obituaries(theirs), spread=False):
+        for message in split_into_messages(beats, self.member_list.obituaries(theirs), spread=False):
             self._send(sender, message)
         wanted = any(mine.get(p, -1) < epoch and p != self.me for p, epoch in theirs.items())
         if wanted:
             self._next_sync = min(self._next_sync, now + self.settings.interval)
             if not known.reply:
-                self._send(sender, Known(known.buckets, tuple(mine.items()), reply=True))
+                self._send(sender, BucketMembers(known.buckets, tuple(mine.items()), reply=True))

@@ -72,7 +72,7 @@ class End:
 
     @classmethod
     def read(cls, content: bytes) -> End:
-        """Read what `to_bytes` wrote."""
+        """Deserialize an end from the output of `to_bytes`."""
         return cls(PeerId.of_public_key(content[:KEY_BYTES]), int.from_bytes(content[KEY_BYTES:], "big"))
 
 
@@ -107,7 +107,7 @@ def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple
 
 
 def answer(ring: KeyRing, ns: str, challenge: bytes, me: End, peer: PeerId, nonce: bytes) -> bytes:
-    """Build the acceptor's reply to `peer`. `ring` must be `KeyRing.like` that peer's hello."""
+    """Build the acceptor's reply to `peer`. `ring` must contain only the key that sealed the peer's hello."""
     return ring.seal(f"answer/{ns}", challenge + me.to_bytes() + peer.public_key, nonce)
 
 

@@ -29,8 +29,8 @@ from wetware.cluster.core.local_health import MAX_LAG
 from wetware.cluster.keys.envelope import (
     MAX_PAYLOAD,
     EnvelopeError,
-    Opened,
-    Use,
+    EnvelopePurpose,
+    OpenedEnvelope,
     parse_envelope,
     seal,
     verify_envelope,
@@ -50,7 +50,7 @@ __all__ = [
     "MIN_TTL",
     "Heartbeat",
     "HeartbeatError",
-    "Unverified",
+    "UnverifiedHeartbeat",
     "read_heartbeat",
     "sign_heartbeat",
 ]
@@ -64,7 +64,7 @@ MAX_META: Final = 64
 MAX_TEXT: Final = 256
 """The maximum length of a host name or a `meta` entry."""
 
-HEARTBEAT: Final = Use("ww.heartbeat", b"\xde\xeb")
+HEARTBEAT: Final = EnvelopePurpose("ww.heartbeat", b"\xde\xeb")
 _LIMITS: Final = Limits(traversal_words=2048, nesting=4, segments=1, message_bytes=2 * MAX_PAYLOAD)
 _MAX_SEQ: Final = (1 << 64) - 1
 
@@ -114,7 +114,7 @@ class Heartbeat:
 
 
 @dataclass(frozen=True, slots=True)
-class Unverified:
+class UnverifiedHeartbeat:
     """A heartbeat whose signature has not been verified yet.
 
     Attributes:
@@ -122,7 +122,7 @@ class Unverified:
     """
 
     claimed: Heartbeat
-    _opened: Opened
+    _opened: OpenedEnvelope
     _signature: bytes
 
     def verify(self) -> Heartbeat:
@@ -156,7 +156,7 @@ def sign_heartbeat(
         LimitError: the heartbeat is too large.
     """
     beat = Heartbeat(key.peer, epoch, seq, ttl, server, host, tuple(meta), lag)
-    problem = _problem(beat)
+    problem = _validation_error(beat)
     if problem:
         raise LocalError(f"cannot send an invalid heartbeat: {problem}")
     wire = Wire.new(ttl=ttl, server=server, host=host, meta=beat.meta, epoch=epoch, seq=seq, lag=lag)
@@ -173,7 +173,7 @@ def sign_heartbeat(
     return replace(beat, signed=signed)
 
 
-def read_heartbeat(signed: bytes) -> Unverified:
+def read_heartbeat(signed: bytes) -> UnverifiedHeartbeat:
     """Read a heartbeat from its envelope.
 
     Raises:
@@ -200,13 +200,13 @@ def read_heartbeat(signed: bytes) -> Unverified:
         raise
     except WetwareError as error:
         raise HeartbeatError(f"invalid heartbeat: {error}") from None
-    problem = _problem(beat)
+    problem = _validation_error(beat)
     if problem:
         raise HeartbeatError(f"invalid heartbeat: {problem}")
-    return Unverified(beat, opened, signature)
+    return UnverifiedHeartbeat(beat, opened, signature)
 
 
-def _problem(beat: Heartbeat) -> str:
+def _validation_error(beat: Heartbeat) -> str:
     """Return why a heartbeat is invalid, or "" if it is valid."""
     if not (0 <= beat.epoch <= _MAX_SEQ and 0 <= beat.seq <= _MAX_SEQ and 0 <= beat.server <= _MAX_SEQ):
         return "epoch, sequence number and server must be unsigned 64-bit integers"

@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["MAX_ASKED_FOR", "Inquiries"]
+__all__ = ["MAX_PROBE_SUBJECTS", "IndirectProbes"]
 
-MAX_ASKED_FOR: Final = 256
+MAX_PROBE_SUBJECTS: Final = 256
 """The maximum number of nodes that are probed on behalf of others at one time."""
 
 
-class Inquiries:
+class IndirectProbes:
     """The indirect probes of one node.
 
     Args:
@@ -59,7 +59,7 @@ class Inquiries:
         """Register `origin` as waiting for news of `subject`. Return False if a limit is reached."""
         waiting = self._waiting.get(subject)
         if waiting is None:
-            if len(self._waiting) >= MAX_ASKED_FOR:
+            if len(self._waiting) >= MAX_PROBE_SUBJECTS:
                 return False
             waiting = self._waiting[subject] = {}
         if origin not in waiting and len(waiting) >= self.max_waiting:

@@ -26,15 +26,15 @@ from typing import Final
 __all__ = ["MAX_LAG", "Clock", "LocalHealth"]
 
 MAX_STEP: Final = 0.5
-"""The longest gap in seconds between two clock readings that counts in full."""
+"""The maximum seconds counted between two clock readings. A longer gap is treated as a stall."""
 MAX_LAG: Final = 7
 """The maximum lag, which multiplies timeouts by eight."""
 MIN_DELAY_INTERVALS: Final = 0.25
-"""The smallest delay that counts, in heartbeat intervals."""
+"""The smallest delay that counts toward the lag, in heartbeat intervals."""
 INTERVALS_PER_LAG: Final = 0.75
 """The delay that adds 1 to the lag, in heartbeat intervals."""
 WINDOW_INTERVALS: Final = 15
-"""How long a delay is remembered, in heartbeat intervals of on-time work."""
+"""How long a delay affects the lag, in heartbeat intervals. Time lost to delays does not count."""
 MAX_SAMPLES: Final = 64
 
 
@@ -46,14 +46,14 @@ class Clock:
         lag: this clock runs 1 + lag times slower than the machine's.
     """
 
-    __slots__ = ("_last", "_lost", "lag", "max_step", "stalled")
+    __slots__ = ("_last", "_skipped_seconds", "lag", "max_step", "stalled")
 
     def __init__(self, max_step: float = MAX_STEP) -> None:
         self.max_step = max_step
         self.stalled = False
         self.lag = 0
         self._last: float | None = None
-        self._lost = 0.0
+        self._skipped_seconds = 0.0
 
     def read(self, now: float) -> float:
         """Convert the machine's time to this node's time, which is monotonic and jumps at most `max_step`."""
@@ -63,8 +63,8 @@ class Clock:
         self._last = now
         self.stalled = step > self.max_step
         counted = min(max(step, 0.0), self.max_step)
-        self._lost += step - counted / (1 + self.lag)
-        return now - self._lost
+        self._skipped_seconds += step - counted / (1 + self.lag)
+        return now - self._skipped_seconds
 
 
 class LocalHealth:
@@ -78,15 +78,17 @@ class LocalHealth:
         lag: the additional multiple of the usual timeouts that the node requests; 0 if it is on time.
     """
 
-    __slots__ = ("_interval", "_late", "_time", "_usual", "_worked", "lag")
+    __slots__ = ("_interval", "_on_time_seconds", "_recent_delays", "_tick_interval", "_time", "lag")
 
     def __init__(self, usual: float, interval: float) -> None:
         self.lag = 0
         self._interval = interval
-        self._usual = usual
+        self._tick_interval = usual
         self._time = Clock(inf)
-        self._worked = 0.0
-        self._late: deque[tuple[float, float]] = deque(maxlen=MAX_SAMPLES)  # (work until then, delay)
+        self._on_time_seconds = 0.0
+        self._recent_delays: deque[tuple[float, float]] = deque(
+            maxlen=MAX_SAMPLES
+        )  # (work until then, delay)
 
     def read(self, now: float) -> float:
         """Return the machine's time without backward jumps, for heartbeats and times to live."""
@@ -95,14 +97,17 @@ class LocalHealth:
     def worked(self, gap: float) -> None:
         """Record a tick that came `gap` seconds after the previous one."""
         # Count at most `usual` seconds, or a node that is minutes late every time would forget every delay.
-        self._worked += min(gap, self._usual)
-        late = (gap - self._usual) / self._interval
+        self._on_time_seconds += min(gap, self._tick_interval)
+        late = (gap - self._tick_interval) / self._interval
         if late >= MIN_DELAY_INTERVALS:
-            self._late.append((self._worked, late))
-        elif not self._late:
+            self._recent_delays.append((self._on_time_seconds, late))
+        elif not self._recent_delays:
             return
-        while self._late and self._late[0][0] <= self._worked - WINDOW_INTERVALS * self._interval:
-            self._late.popleft()
+        while (
+            self._recent_delays
+            and self._recent_delays[0][0] <= self._on_time_seconds - WINDOW_INTERVALS * self._interval
+        ):
+            self._recent_delays.popleft()
         # Use the second longest delay: a single one may be a debugger, a suspended machine or a clock jump.
-        longest = sorted((late for _, late in self._late), reverse=True)
+        longest = sorted((late for _, late in self._recent_delays), reverse=True)
         self.lag = min(ceil(longest[1] / INTERVALS_PER_LAG), MAX_LAG) if len(longest) > 1 else 0

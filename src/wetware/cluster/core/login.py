@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.segments import Limits
-from wetware.cluster.keys.envelope import MAX_PAYLOAD, EnvelopeError, Use, open_envelope, seal
+from wetware.cluster.keys.envelope import MAX_PAYLOAD, EnvelopeError, EnvelopePurpose, open_envelope, seal
 from wetware.errors import ClosedError, LocalError, RemoteError, WetwareError
 from wetware.schema.cluster_capnp import Challenge
 
@@ -46,7 +46,7 @@ LOGIN_TIMEOUT: Final = 5.0
 
 _KEY_HASH_BYTES: Final = 32
 # The Go middleware's signature domain, with a payload type that is unique to channel-bound challenges.
-LOGIN: Final = Use("ww.auth", b"\xde\xea\x01")
+LOGIN: Final = EnvelopePurpose("ww.auth", b"\xde\xea\x01")
 _LIMITS: Final = Limits(traversal_words=1024, nesting=4, segments=1, message_bytes=MAX_PAYLOAD)
 
 

@@ -14,10 +14,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.cluster.core.anti_entropy import Parts
+from wetware.cluster.core.anti_entropy import MemberBuckets
 from wetware.cluster.core.failure_detector import Detector
 from wetware.cluster.core.ring import Ring
-from wetware.cluster.core.routing_table import Table, Upserted
+from wetware.cluster.core.routing_table import Table, UpsertOutcome
 from wetware.cluster.core.tombstones import Tombstones
 
 if TYPE_CHECKING:
@@ -50,21 +50,21 @@ class MemberList:
         self.me = me
         self.table = Table() if table is None else table
         self.ring = Ring(me)
-        self.parts = Parts()
+        self.parts = MemberBuckets()
         self.tombstones = Tombstones(self.table.max_records)
         self.detector = Detector(settings.suspect_after, settings.dead_after)
         self._doubted: set[PeerId] = set()
         self._settings = settings
 
     # --- coming and going ---
-    def take(self, beat: Heartbeat, now: float, heard: float) -> Upserted:
+    def take(self, beat: Heartbeat, now: float, heard: float) -> UpsertOutcome:
         """Insert a heartbeat into the table, and return its effect.
 
         Raises:
             TableFullError: the node is new and the table is full.
         """
         outcome = self.table.upsert(beat, now, heard)
-        if outcome is Upserted.ADDED:
+        if outcome is UpsertOutcome.ADDED:
             self.tombstones.discard(beat.peer)
             self.ring.add(beat.peer)
             self._watch(now)
@@ -120,15 +120,21 @@ class MemberList:
         return age < self._settings.suspect_after * (1 + lag)
 
     def is_fresh(self, record: Record, now: float) -> bool:
-        """Whether a member was heard recently."""
+        """Return whether a member's last heartbeat is recent."""
         return self.is_recent(now - record.heard, record.beat.lag)
 
     def beats(self, peers: Iterable[PeerId], now: float) -> list[tuple[Heartbeat, float]]:
-        """Return the newest heartbeat and its age for each of the given nodes that is a member."""
+        """Return (newest heartbeat, age) for each of the given nodes.
+
+        Nodes that are not members are skipped.
+        """
         records = [self.table.get(peer) for peer in peers]
         return [(record.beat, max(now - record.heard, 0.0)) for record in records if record is not None]
 
     def obituaries(self, members: Mapping[PeerId, int]) -> list[Obituary]:
-        """Return the obituaries of any removed nodes in another node's member list (peer and epoch)."""
+        """Return the obituaries of nodes that were removed here but that another node still lists.
+
+        `members` is the other node's member list, which maps peer ids to epochs.
+        """
         found = [self.tombstones.obituary(peer) for peer in members if peer not in self.table]
         return [death for death in found if death is not None and death.epoch >= members[death.peer]]

@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import PeerId
 
 __all__ = [
+    "BucketMembers",
     "Digest",
     "Instruction",
     "Joined",
-    "Known",
     "Left",
     "Message",
     "News",
@@ -29,7 +29,7 @@ __all__ = [
     "Superseded",
     "Suspected",
     "Updated",
-    "in_messages",
+    "split_into_messages",
 ]
 
 MAX_BEATS: Final = 48
@@ -76,7 +76,7 @@ class News:
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """A request for a heartbeat of `peer` that is newer than `version`, to be sent to `origin`."""
+    """A request to send `origin` a heartbeat of `peer` that is newer than `version`."""
 
     peer: PeerId
     version: tuple[int, int]
@@ -91,10 +91,10 @@ class Digest:
 
 
 @dataclass(frozen=True, slots=True)
-class Known:
+class BucketMembers:
     """The members (peer and epoch) of the buckets in which two digests differ.
 
-    `reply` marks the answer to a `Known`.
+    `reply` marks the answer to a `BucketMembers`.
     """
 
     buckets: tuple[int, ...]
@@ -102,13 +102,13 @@ class Known:
     reply: bool = False
 
 
-Message = News | Probe | Digest | Known
+Message = News | Probe | Digest | BucketMembers
 
 
 # --- to the own node ---
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Send a message to a node; it may get lost."""
+    """An instruction to send a message to a node. Delivery is not guaranteed."""
 
     to: PeerId
     message: Message
@@ -131,14 +131,14 @@ class Updated:
 
 @dataclass(frozen=True, slots=True)
 class Suspected:
-    """A node is silent, and still in the table."""
+    """A node has stopped responding, but is still in the routing table."""
 
     peer: PeerId
 
 
 @dataclass(frozen=True, slots=True)
 class Recovered:
-    """A suspected node was heard again."""
+    """A suspected node has sent a heartbeat again."""
 
     peer: PeerId
 
@@ -174,7 +174,7 @@ class Superseded:
 Instruction = Send | Joined | Updated | Suspected | Recovered | Left | Superseded
 
 
-def in_messages(
+def split_into_messages(
     beats: Sequence[tuple[Heartbeat, float]], deaths: Sequence[Obituary], *, spread: bool
 ) -> list[News]:
     """Split heartbeats and obituaries into messages of bounded size."""

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.cluster.core.member_list import MemberList
     from wetware.cluster.core.messages import Obituary
-    from wetware.cluster.core.settings import Settings, Voice
+    from wetware.cluster.core.settings import GossipSigner, Settings
 
 __all__ = ["OwnHeartbeat"]
 
@@ -35,12 +35,12 @@ class OwnHeartbeat:
         superseded: the number of newer epochs of this key seen so far.
     """
 
-    __slots__ = ("_members", "_settings", "_voice", "epoch", "said", "seq", "superseded")
+    __slots__ = ("_members", "_settings", "_signer", "epoch", "said", "seq", "superseded")
 
-    def __init__(self, members: MemberList, settings: Settings, voice: Voice, epoch: int) -> None:
+    def __init__(self, members: MemberList, settings: Settings, voice: GossipSigner, epoch: int) -> None:
         self._members = members
         self._settings = settings
-        self._voice = voice
+        self._signer = voice
         self.epoch = epoch
         self.seq = 0
         self.said = float("-inf")
@@ -50,13 +50,13 @@ class OwnHeartbeat:
         """Create a new heartbeat with the given lag."""
         self.seq += 1
         self.said = now
-        beat = self._voice.beat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
+        beat = self._signer.beat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
         # cannot fail on a full table: this node's own record was inserted first
         self._members.table.upsert(beat, now)
         self._members.parts.put(self._members.me, self.epoch)
 
     def current(self, now: float) -> tuple[Heartbeat, float]:
-        """The last heartbeat, and its age."""
+        """Return this node's last heartbeat and its age in seconds."""
         record = self._members.table.get(self._members.me)
         assert record is not None, "a node's own record must not expire while it is running"
         return record.beat, max(now - record.heard, 0.0)
@@ -68,15 +68,21 @@ class OwnHeartbeat:
         return min(usual * (1 + lag), MAX_TTL)
 
     def supersede(self, beat: Heartbeat) -> bool:
-        """Move past a newer epoch of this node's own key. Return False if the epoch is not newer."""
+        """Raise this node's epoch above that of a heartbeat signed with its own key.
+
+        Return False, and change nothing, if the heartbeat's epoch is not newer than the current one.
+        """
         if beat.epoch <= self.epoch or beat.epoch + 1 >= 1 << 64:
             return False
         self.superseded += 1
         self.epoch = beat.epoch + 1
         return True
 
-    def outlive(self, obituary: Obituary) -> bool:
-        """Skip past the version in this node's own obituary. Return True if a new heartbeat must spread."""
+    def refute_obituary(self, obituary: Obituary) -> bool:
+        """Refute a report of this node's death by advancing the sequence number past the reported one.
+
+        Return True if a new heartbeat must be announced.
+        """
         if obituary.by == self._members.me or obituary.seq < self.seq - 1:
             return False
         self.seq = max(self.seq, min(obituary.seq, self.seq + 1000))

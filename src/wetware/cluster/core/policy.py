@@ -57,21 +57,21 @@ CORE_GRANTS: Final = frozenset(
         *("channels", "peering", "pubsub", "relay", "volume:", "http", "tcp", "blobs", "blobs:read"),
     }
 )
-"""The grants of the core; a name that ends in a colon is a prefix. Extensions declare further ones."""
-LEASHED: Final = {"exec", "capStore", "channels", "pubsub", "http", "tcp", "blobs", "store", "jobs"}
+"""The grant names that the core defines. Extensions declare more. A name ending in a colon is a prefix."""
+LEASHABLE_GRANTS: Final = {"exec", "capStore", "channels", "pubsub", "http", "tcp", "blobs", "store", "jobs"}
 """The capabilities that can be granted on a leash."""
 _LEASH_RULES: Final = {"only", "max_calls", "ask", "dry_run"}
 TENANT: Final = "tenant"
-"""The grant for customers: their own processes, data and work, and nothing of other accounts."""
+"""The grant for customers, which gives access only to the account's own processes, data and jobs."""
 TENANTS: Final = "tenants/"
 """The prefix of all tenants' keys and capability names."""
-_PER_ACCOUNT: Final = frozenset({"view", "jobs", "secrets", "questions"})
+_TENANT_GRANTS: Final = frozenset({"view", "jobs", "secrets", "questions"})
 """The grants that `tenant` includes unchanged. Features that need a narrower form check `Grant.tenant`."""
-_RULES: Final = ("allow", "only", "deny")
+_LOGIN_RULES: Final = ("allow", "only", "deny")
 
 
 class LoginDeniedError(RemoteError):
-    """The policy does not let in an account that has proved its key."""
+    """The account was authenticated, but the policy does not allow it to log in."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,8 +104,8 @@ class AccountLimits:
     jobs: int | None = None
 
 
-_SECONDS: Final = {"deadline", "cpu"}
-_BYTES: Final = {"memory", "output", "blobs", "store", "jobs"}
+_DURATION_LIMITS: Final = {"deadline", "cpu"}
+_SIZE_LIMITS: Final = {"memory", "output", "blobs", "store", "jobs"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,10 +125,10 @@ class Grant:
     leashes: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def __contains__(self, name: str) -> bool:
-        return self.everything or name in self.names or (name in _PER_ACCOUNT and self.tenant)
+        return self.everything or name in self.names or (name in _TENANT_GRANTS and self.tenant)
 
     def covers(self, other: Grant) -> bool:
-        """Return True if this grant includes every capability of another one, with no new leash rules."""
+        """Return True if this grant includes every capability of `other` and adds no leash rules."""
         if any(other.leashes.get(name) != rules for name, rules in self.leashes.items()):
             return False
         return self.everything or (not other.everything and all(name in self for name in other.names))
@@ -204,8 +204,8 @@ class Policy:
         login = _table("login", tree.get("login", {}))
         _check_keys("[login]", login, {"policy", "grant", "limits", "leash"})
         rule = login.get("policy", "deny")
-        if rule not in _RULES:
-            raise LocalError(f"[login]: invalid policy {rule!r}: use one of {', '.join(_RULES)}")
+        if rule not in _LOGIN_RULES:
+            raise LocalError(f"[login]: invalid policy {rule!r}: use one of {', '.join(_LOGIN_RULES)}")
         limits = _limits("[login]", login.get("limits", {}), AccountLimits())
         leashes = _leashes("[login]", login.get("leash", {}))
         default = replace(_grant("[login]", login.get("grant", []), grants), limits=limits, leashes=leashes)
@@ -292,7 +292,7 @@ def _limits(where: str, value: Any, base: AccountLimits) -> AccountLimits:
 
 
 def _leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
-    _check_keys(f"leash of {where}", _table(f"leash of {where}", value), LEASHED)
+    _check_keys(f"leash of {where}", _table(f"leash of {where}", value), LEASHABLE_GRANTS)
     for name, rules in value.items():
         leash = f"leash.{name} of {where}"
         _check_keys(leash, with_current_names(_table(leash, rules), FORMER_LEASH_RULES), _LEASH_RULES)
@@ -301,16 +301,16 @@ def _leashes(where: str, value: Any) -> Mapping[str, Mapping[str, Any]]:
 
 def _limit(where: str, name: str, limit: Any) -> int | float:
     """Parse one limit: a number, or text with a unit as on the command line."""
-    if isinstance(limit, str) and name in _SECONDS | _BYTES:
+    if isinstance(limit, str) and name in _DURATION_LIMITS | _SIZE_LIMITS:
         try:
-            return parse_duration(limit) if name in _SECONDS else parse_size(limit)
+            return parse_duration(limit) if name in _DURATION_LIMITS else parse_size(limit)
         except ValueError as error:
             raise LocalError(f"{where}: {error}") from None
-    if name in _SECONDS:
+    if name in _DURATION_LIMITS:
         if type(limit) not in (int, float) or not 0 <= limit < math.inf:
             raise LocalError(f'{where} must be a duration, such as "1h" or 3600 (seconds), not {limit!r}')
     elif type(limit) is not int or limit < 0:
-        what = 'a size, such as "64MiB" or a number of bytes' if name in _BYTES else "a whole number"
+        what = 'a size, such as "64MiB" or a number of bytes' if name in _SIZE_LIMITS else "a whole number"
         raise LocalError(f"{where} must be {what}, 0 or more, not {limit!r}")
     return limit  # type: ignore[no-any-return]  # checked above
 

@@ -156,7 +156,7 @@ def _walk(
     if isinstance(selector, All):
         start = len(entries) if reverse else 0
     elif reverse:
-        start = _after(entries, selector.index)
+        start = _position_after(entries, selector.index)
     else:
         start = bisect_left(entries, selector.index.value, key=_key)
     walk = range(start - 1, -1, -1) if reverse else range(start, len(entries))
@@ -165,7 +165,7 @@ def _walk(
         key, peer = entries[at]
         if isinstance(selector, Match) and not selector.index.matches(key):
             return
-        if any(_past(key, end, reverse=reverse) for end in ends):
+        if any(_is_past_end(key, end, reverse=reverse) for end in ends):
             return
         if peer in given:
             continue
@@ -175,14 +175,14 @@ def _walk(
             return
 
 
-def _past(key: str | bytes, end: Index, *, reverse: bool) -> bool:
+def _is_past_end(key: str | bytes, end: Index, *, reverse: bool) -> bool:
     """Return whether this key is beyond the end of the range."""
     if reverse:
         return key < end.value  # type: ignore[operator]  # both are text, or both bytes
     return key > end.value and not end.matches(key)  # type: ignore[operator]  # as above
 
 
-def _after(entries: Sequence[tuple[str | bytes, object]], index: Index) -> int:
+def _position_after(entries: Sequence[tuple[str | bytes, object]], index: Index) -> int:
     """Return the position after the last matching key."""
     low, high = bisect_left(entries, index.value, key=_key), len(entries)
     while low < high:  # from `low` on, the matching keys come first

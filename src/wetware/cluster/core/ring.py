@@ -20,7 +20,7 @@ __all__ = ["Ring"]
 
 
 class Ring:
-    """The members, this node among them.
+    """The cluster's members, including this node, ordered by peer id.
 
     Attributes:
         me: this node.
@@ -47,29 +47,32 @@ class Ring:
             del self.peers[at]
 
     def others(self) -> list[PeerId]:
-        """All members but this node."""
+        """Return all members except this node."""
         return [peer for peer in self.peers if peer != self.me]
 
     def after(self, count: int) -> list[PeerId]:
-        """The members that follow this node, nearest first."""
-        return self._cluster_peers(count, 1)
+        """Return up to `count` successors of this node on the ring, nearest first."""
+        return self._neighbours(count, 1)
 
     def before(self, count: int) -> list[PeerId]:
-        """The members that this node follows, nearest first."""
-        return self._cluster_peers(count, -1)
+        """Return up to `count` predecessors of this node on the ring, nearest first."""
+        return self._neighbours(count, -1)
 
-    def _cluster_peers(self, count: int, step: int) -> list[PeerId]:
+    def _neighbours(self, count: int, step: int) -> list[PeerId]:
         at, size = bisect_left(self.peers, self.me), len(self.peers)
         return [self.peers[(at + step * (i + 1)) % size] for i in range(min(count, size - 1))]
 
     def within(self, peer: PeerId, reach: int, other: PeerId) -> bool:
-        """Whether `other` is among the `reach` members that follow `peer`, which need not be a member."""
+        """Return whether `other` is one of the first `reach` successors of `peer` on the ring.
+
+        `peer` does not have to be a member.
+        """
         size = len(self.peers)
         at = bisect_left(self.peers, peer)
         skip = int(at < size and self.peers[at] == peer)
         return any(self.peers[(at + i) % size] == other for i in range(skip, min(reach + skip, size)))
 
     def some(self, random: Random, count: int, without: PeerId | None = None) -> list[PeerId]:
-        """Up to `count` other members, chosen at random."""
+        """Return up to `count` randomly chosen members, excluding this node and `without`."""
         chosen = random.sample(self.peers, min(count + 2, len(self.peers)))
         return [peer for peer in chosen if peer not in (self.me, without)][:count]

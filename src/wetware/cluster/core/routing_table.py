@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.heartbeat import Heartbeat
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["Indices", "Record", "Snapshot", "Table", "TableFullError", "Upserted"]
+__all__ = ["Indices", "Record", "Snapshot", "Table", "TableFullError", "UpsertOutcome"]
 
 MAX_RECORDS: Final = 10_000
 
@@ -45,7 +45,7 @@ class TableFullError(LimitError):
     """The routing table is full."""
 
 
-class Upserted(Enum):
+class UpsertOutcome(Enum):
     """The effect of a heartbeat on the table."""
 
     ADDED = "added"
@@ -58,11 +58,11 @@ class Upserted(Enum):
 
     @property
     def is_news(self) -> bool:
-        """Whether the table has kept the heartbeat."""
-        return self not in _IGNORED
+        """Whether the heartbeat was stored in the table."""
+        return self not in _IGNORED_OUTCOMES
 
 
-_IGNORED: Final = frozenset({Upserted.DUPLICATE, Upserted.STALE, Upserted.EXPIRED})
+_IGNORED_OUTCOMES: Final = frozenset({UpsertOutcome.DUPLICATE, UpsertOutcome.STALE, UpsertOutcome.EXPIRED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +95,7 @@ class Indices:
         self._lists: dict[str, list[tuple[str | bytes, PeerId]]] = {}
 
     def entries(self, kind: IndexKind, records: Mapping[PeerId, Record]) -> list[tuple[str | bytes, PeerId]]:
-        """The sorted entries of one index; `records` is any state of the table with the same keys."""
+        """Return the sorted entries of one index, building it from `records` on first use."""
         found = self._lists.get(kind)
         if found is None:
             found = self._lists[kind] = sorted(
@@ -105,7 +105,7 @@ class Indices:
 
 
 def keys_of(record: Record, kind: IndexKind) -> tuple[str | bytes, ...]:
-    """The keys of a record in one index."""
+    """Return the keys under which a record appears in one index."""
     beat = record.beat
     if kind == "id":
         return (beat.peer.text,)
@@ -132,7 +132,7 @@ class Snapshot:
         self._indices = indices
 
     def entries(self, kind: IndexKind) -> list[tuple[str | bytes, PeerId]]:
-        """(key, peer) of every record, sorted."""
+        """Return the sorted (key, peer id) entries of one index."""
         return self._indices.entries(kind, self.records)
 
     def __len__(self) -> int:
@@ -159,7 +159,7 @@ class Table:
 
     @property
     def now(self) -> float:
-        """The latest time that was passed in."""
+        """The latest timestamp that a caller has passed to the table."""
         return self._now
 
     def __len__(self) -> int:
@@ -172,15 +172,15 @@ class Table:
         return iter(self._records.values())
 
     def get(self, peer: PeerId) -> Record | None:
-        """A node's record."""
+        """Return a node's record, or None if the node is not in the table."""
         return self._records.get(peer)
 
     def snapshot(self) -> Snapshot:
-        """A snapshot of the table."""
+        """Return an immutable snapshot of the table."""
         self._shared = True
         return Snapshot(self._records, self._indices, self._now)
 
-    def upsert(self, beat: Heartbeat, now: float, heard: float | None = None) -> Upserted:
+    def upsert(self, beat: Heartbeat, now: float, heard: float | None = None) -> UpsertOutcome:
         """Insert or update a node from a verified heartbeat, and return the effect.
 
         Args:
@@ -196,12 +196,12 @@ class Table:
         old = self._records.get(beat.peer)
         if old is not None:
             if beat.version == old.beat.version:
-                return Upserted.DUPLICATE
+                return UpsertOutcome.DUPLICATE
             if beat.version < old.beat.version:
-                return Upserted.STALE
+                return UpsertOutcome.STALE
         record = Record(beat, heard)
         if record.deadline < now:
-            return Upserted.EXPIRED
+            return UpsertOutcome.EXPIRED
         if old is None and len(self._records) >= self.max_records:
             raise TableFullError(
                 f"the routing table is full: it holds {self.max_records} nodes",
@@ -212,14 +212,14 @@ class Table:
         self._unshare()
         self._records[beat.peer] = record
         if old is None:
-            outcome = Upserted.ADDED
+            outcome = UpsertOutcome.ADDED
         elif beat.epoch != old.beat.epoch:
-            outcome = Upserted.RESTARTED
+            outcome = UpsertOutcome.RESTARTED
         elif _metadata(beat) != _metadata(old.beat):
-            outcome = Upserted.CHANGED
+            outcome = UpsertOutcome.CHANGED
         else:
-            outcome = Upserted.RENEWED
-        if outcome is not Upserted.RENEWED and (old is None or _metadata(beat) != _metadata(old.beat)):
+            outcome = UpsertOutcome.RENEWED
+        if outcome is not UpsertOutcome.RENEWED and (old is None or _metadata(beat) != _metadata(old.beat)):
             self._indices = Indices()
         if old is None or record.deadline < old.deadline:
             # the deadline is earlier than any in the heap, so it needs its own entry
@@ -270,5 +270,5 @@ class Table:
 
 
 def _metadata(beat: Heartbeat) -> tuple[object, ...]:
-    """The metadata of a heartbeat that the indices contain."""
+    """Return the indexed fields of a heartbeat."""
     return beat.server, beat.host, beat.meta

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.messages import Obituary
     from wetware.cluster.keys.identity import PeerId
 
-__all__ = ["MAX_TTL", "Settings", "Voice"]
+__all__ = ["MAX_TTL", "GossipSigner", "Settings"]
 
 MAX_TTL: Final = 600.0
 """The maximum time to live of a heartbeat, in seconds."""
@@ -63,11 +63,11 @@ class Settings:
             )
 
 
-class Voice(Protocol):
+class GossipSigner(Protocol):
     """Signs the heartbeats and obituaries of this node."""
 
     def beat(self, epoch: int, seq: int, ttl: int, lag: int) -> Heartbeat:
         """Sign a heartbeat with the given lag. `ttl` is in milliseconds."""
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:
-        """Sign an obituary of another node, or of this one if it is leaving."""
+        """Sign a death notice (obituary) for another node, or for this node if it is leaving."""

@@ -36,7 +36,7 @@ class Tombstone:
 
 
 class Tombstones:
-    """The tombstones of a node, the oldest first."""
+    """The tombstones of the nodes that were removed from the table, oldest first."""
 
     __slots__ = ("_tombstones", "max_entries")
 
@@ -51,7 +51,7 @@ class Tombstones:
         return iter(self._tombstones)
 
     def get(self, peer: PeerId) -> Tombstone | None:
-        """A node's tombstone."""
+        """Return a node's tombstone, or None if it has none."""
         return self._tombstones.get(peer)
 
     def obituary(self, peer: PeerId) -> Obituary | None:
@@ -67,7 +67,7 @@ class Tombstones:
             del self._tombstones[next(iter(self._tombstones))]
 
     def discard(self, peer: PeerId) -> None:
-        """Remove the tombstone of a node that is back."""
+        """Remove the tombstone of a node that has rejoined."""
         self._tombstones.pop(peer, None)
 
     def forget(self, before: float) -> None:

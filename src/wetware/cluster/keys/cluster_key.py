@@ -38,9 +38,9 @@ _VERSION: Final = b"\x01"
 _ID_BYTES: Final = 4
 _TAG_BYTES: Final = 16
 _PREFIX: Final = "ww1-"
-_CHECK_BYTES: Final = 3
+_CHECKSUM_BYTES: Final = 3
 OVERHEAD: Final = len(_VERSION) + _ID_BYTES + NONCE_BYTES + _TAG_BYTES
-"""Bytes that sealing adds."""
+"""The number of bytes that encryption adds to a message."""
 
 
 class SealError(RemoteError):
@@ -76,7 +76,11 @@ class ClusterKey:
         except ValueError:
             raw = b""
         secret, check = raw[:KEY_BYTES], raw[KEY_BYTES:]
-        if not text.startswith(_PREFIX) or len(raw) != KEY_BYTES + _CHECK_BYTES or check != _check(secret):
+        if (
+            not text.startswith(_PREFIX)
+            or len(raw) != KEY_BYTES + _CHECKSUM_BYTES
+            or check != _checksum(secret)
+        ):
             raise LocalError(
                 "invalid cluster key: it must start with ww1-; check that it is not truncated or mistyped"
             )
@@ -84,7 +88,7 @@ class ClusterKey:
 
     def show(self) -> str:
         """Return the key as text. Anyone who has it can join the cluster."""
-        text = base64.b32encode(self._secret + _check(self._secret)).decode().lower()
+        text = base64.b32encode(self._secret + _checksum(self._secret)).decode().lower()
         return _PREFIX + "-".join(text[at : at + 8] for at in range(0, len(text), 8))
 
     def derive(self, purpose: str, context: bytes = b"") -> bytes:
@@ -106,7 +110,7 @@ class ClusterKey:
 
 
 class KeyRing:
-    """The cluster keys that a node accepts; the first one seals."""
+    """The cluster keys that a node accepts. The first key is used for encryption."""
 
     __slots__ = ("keys",)
 
@@ -129,7 +133,9 @@ class KeyRing:
         return head + nonce + cipher.encrypt(bytes(12), content, head)
 
     def like(self, sealed: bytes) -> KeyRing:
-        """Return a ring of only the key that sealed this data, which may be the sender's only key.
+        """Return a key ring with only the key that encrypted `sealed`.
+
+        Replies use this ring, because the sender may have no other key.
 
         Raises:
             SealError: the key is not in this ring.
@@ -165,5 +171,5 @@ class KeyRing:
         raise SealError("the data was sealed with another cluster's key, or was modified in transit")
 
 
-def _check(secret: bytes) -> bytes:
-    return sha256(b"ww cluster key check\0" + secret).digest()[:_CHECK_BYTES]
+def _checksum(secret: bytes) -> bytes:
+    return sha256(b"ww cluster key check\0" + secret).digest()[:_CHECKSUM_BYTES]

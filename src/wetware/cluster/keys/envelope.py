@@ -14,7 +14,7 @@ Invariants:
 2. Parsing is strict: an envelope has exactly one encoding, with no unknown fields or trailing data. Equal
    content from one signer therefore has equal bytes, apart from the signature
    (test_noncanonical_encodings_are_rejected).
-3. Sizes are checked before any signature is. For any input, opening returns an `Opened` or raises an
+3. Sizes are checked before any signature is. For any input, opening returns an `OpenedEnvelope` or raises an
    `EnvelopeError` (`tests/cluster/test_cluster_fuzz.py`).
 
 The other tests are in `tests/cluster/test_envelope.py`.
@@ -25,13 +25,21 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.keys.identity import PeerId, SignatureError, framed, varint
+from wetware.cluster.keys.identity import PeerId, SignatureError, length_prefixed, varint
 from wetware.errors import LimitError, LocalError, RemoteError
 
 if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey
 
-__all__ = ["MAX_PAYLOAD", "EnvelopeError", "Opened", "Use", "open_envelope", "parse_envelope", "seal"]
+__all__ = [
+    "MAX_PAYLOAD",
+    "EnvelopeError",
+    "EnvelopePurpose",
+    "OpenedEnvelope",
+    "open_envelope",
+    "parse_envelope",
+    "seal",
+]
 
 MAX_PAYLOAD: Final = 2048
 """The maximum payload size, which is the Go middleware's largest datagram."""
@@ -45,11 +53,11 @@ class EnvelopeError(RemoteError):
 
 
 @dataclass(frozen=True, slots=True)
-class Use:
-    """The use of an envelope.
+class EnvelopePurpose:
+    """The purpose of an envelope: its signature domain and payload type.
 
     Attributes:
-        domain: the text that separates signatures of different uses.
+        domain: the text that separates signatures made for different purposes.
         payload_type: the bytes that name the kind of payload.
     """
 
@@ -58,7 +66,7 @@ class Use:
 
 
 @dataclass(frozen=True, slots=True)
-class Opened:
+class OpenedEnvelope:
     """The content of an envelope with a valid signature.
 
     Attributes:
@@ -70,7 +78,7 @@ class Opened:
     payload: bytes
 
 
-def seal(key: NodeKey, use: Use, payload: bytes) -> bytes:
+def seal(key: NodeKey, use: EnvelopePurpose, payload: bytes) -> bytes:
     """Sign a payload.
 
     Raises:
@@ -83,7 +91,7 @@ def seal(key: NodeKey, use: Use, payload: bytes) -> bytes:
             used=len(payload),
             allowed=MAX_PAYLOAD,
         )
-    signature = key.sign_raw(_signed(use, payload))
+    signature = key.sign_raw(_bytes_to_sign(use, payload))
     return b"".join(
         [
             tag + varint(len(value)) + value
@@ -97,7 +105,7 @@ def seal(key: NodeKey, use: Use, payload: bytes) -> bytes:
     )
 
 
-def parse_envelope(data: bytes, use: Use) -> tuple[Opened, bytes]:
+def parse_envelope(data: bytes, use: EnvelopePurpose) -> tuple[OpenedEnvelope, bytes]:
     """Parse an envelope without verifying it, and return its content and signature.
 
     Use the result only to decide whether verification is worthwhile.
@@ -111,7 +119,7 @@ def parse_envelope(data: bytes, use: Use) -> tuple[Opened, bytes]:
     for tag, longest in _FIELDS:
         if data[at : at + 1] != tag:
             raise EnvelopeError("invalid signed envelope: a field is missing, unknown or out of order")
-        length, at = _length(data, at + 1)
+        length, at = _parse_length(data, at + 1)
         if length > longest:
             raise EnvelopeError(f"envelope field is too large: {length} bytes (maximum {longest})")
         if at + length > len(data):
@@ -127,22 +135,22 @@ def parse_envelope(data: bytes, use: Use) -> tuple[Opened, bytes]:
         peer = PeerId.of_encoded_key(encoded)
     except LocalError:
         raise EnvelopeError("the envelope's key is not an Ed25519 key") from None
-    return Opened(peer, payload), signature
+    return OpenedEnvelope(peer, payload), signature
 
 
-def verify_envelope(opened: Opened, signature: bytes, use: Use) -> None:
+def verify_envelope(opened: OpenedEnvelope, signature: bytes, use: EnvelopePurpose) -> None:
     """Check the signature of a parsed envelope.
 
     Raises:
         EnvelopeError: the signature is wrong.
     """
     try:
-        opened.peer.verify_raw(signature, _signed(use, opened.payload))
+        opened.peer.verify_raw(signature, _bytes_to_sign(use, opened.payload))
     except SignatureError as error:
         raise EnvelopeError(str(error)) from None
 
 
-def open_envelope(data: bytes, use: Use) -> Opened:
+def open_envelope(data: bytes, use: EnvelopePurpose) -> OpenedEnvelope:
     """Parse an envelope for the expected use, and verify its signature.
 
     Raises:
@@ -153,16 +161,16 @@ def open_envelope(data: bytes, use: Use) -> Opened:
     return opened
 
 
-def _signed(use: Use, payload: bytes) -> bytes:
-    return framed(use.domain.encode(), use.payload_type, payload)
+def _bytes_to_sign(use: EnvelopePurpose, payload: bytes) -> bytes:
+    return length_prefixed(use.domain.encode(), use.payload_type, payload)
 
 
-def _length(data: bytes, at: int) -> tuple[int, int]:
+def _parse_length(data: bytes, at: int) -> tuple[int, int]:
     """Parse a minimally encoded varint of one or two bytes. Return it and the next position."""
     first = data[at] if at < len(data) else 0x80
     if first < 0x80:
         return first, at + 1
     second = data[at + 1] if at + 1 < len(data) else 0
     if not 0 < second < 0x80:
-        raise EnvelopeError("a length in the envelope is not in its shortest form, or far too large")
+        raise EnvelopeError("invalid envelope: a length field is too large, or is not minimally encoded")
     return first & 0x7F | second << 7, at + 2

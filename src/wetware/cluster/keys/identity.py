@@ -25,7 +25,7 @@ from wetware.errors import LocalError, RemoteError
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
-__all__ = ["NodeKey", "PeerId", "SignatureError", "framed"]
+__all__ = ["NodeKey", "PeerId", "SignatureError", "length_prefixed"]
 
 KEY_BYTES: Final = 32
 SIGNATURE_BYTES: Final = 64
@@ -34,7 +34,7 @@ _PROTOBUF: Final = b"\x08\x01\x12\x20"
 # multihash: identity (0), 36 bytes
 _MULTIHASH: Final = b"\x00\x24" + _PROTOBUF
 PEER_ID_BYTES: Final = len(_MULTIHASH) + KEY_BYTES
-_PEER_ID_TEXT: Final = 64
+_MAX_PEER_ID_LENGTH: Final = 64
 
 
 class SignatureError(RemoteError):
@@ -42,7 +42,7 @@ class SignatureError(RemoteError):
 
 
 def varint(number: int) -> bytes:
-    """An unsigned LEB128 number, as protobuf writes lengths."""
+    """Encode a number as unsigned LEB128, the format that protobuf uses for lengths."""
     out = bytearray()
     while number > 0x7F:
         out.append(number & 0x7F | 0x80)
@@ -51,7 +51,7 @@ def varint(number: int) -> bytes:
     return bytes(out)
 
 
-def framed(*parts: bytes) -> bytes:
+def length_prefixed(*parts: bytes) -> bytes:
     """Concatenate the parts with length prefixes, so that the encoding is unambiguous."""
     return b"".join([varint(len(part)) + part for part in parts])
 
@@ -80,14 +80,14 @@ class PeerId:
 
     @classmethod
     def of_public_key(cls, raw: bytes) -> PeerId:
-        """The peer id of a raw public key of 32 bytes."""
+        """Return the peer id of a raw 32-byte public key."""
         if len(raw) != KEY_BYTES:
             raise LocalError(f"an Ed25519 public key must be {KEY_BYTES} bytes long, not {len(raw)}")
         return cls(_MULTIHASH + raw)
 
     @classmethod
     def of_encoded_key(cls, encoded: bytes) -> PeerId:
-        """The peer id of a public key in libp2p's protobuf encoding."""
+        """Return the peer id of a public key in libp2p's protobuf encoding."""
         return cls(b"\x00\x24" + encoded)
 
     @classmethod
@@ -98,10 +98,10 @@ class PeerId:
             LocalError: the text is not a valid peer id.
         """
         try:
-            peer = cls(b58decode(text, longest=_PEER_ID_TEXT))
+            peer = cls(b58decode(text, longest=_MAX_PEER_ID_LENGTH))
         except LocalError as error:
             raise LocalError(
-                f"invalid peer id {text[:_PEER_ID_TEXT]!r} (expected 12D3KooW…): {error}"
+                f"invalid peer id {text[:_MAX_PEER_ID_LENGTH]!r} (expected 12D3KooW…): {error}"
             ) from None
         return peer
 
@@ -141,10 +141,10 @@ class PeerId:
         Raises:
             SignatureError: the signature is not this peer's, or not of `parts` for `domain`.
         """
-        self.verify_raw(signature, framed(domain.encode(), *parts))
+        self.verify_raw(signature, length_prefixed(domain.encode(), *parts))
 
     def verify_raw(self, signature: bytes, content: bytes) -> None:
-        """Check a signature of exactly these bytes (an envelope's, or a certificate's)."""
+        """Verify a signature over raw bytes, without adding a domain. Used for envelopes and certificates."""
         from cryptography.exceptions import InvalidSignature
 
         try:
@@ -194,8 +194,8 @@ class NodeKey:
         self.peer = PeerId.of_public_key(self._key.public_key().public_bytes_raw())
 
     def sign(self, domain: str, *parts: bytes) -> bytes:
-        """Sign `parts` for `domain`: 64 bytes."""
-        return self.sign_raw(framed(domain.encode(), *parts))
+        """Return the 64-byte signature of `parts` for `domain`."""
+        return self.sign_raw(length_prefixed(domain.encode(), *parts))
 
     def sign_raw(self, content: bytes) -> bytes:
         """Sign exactly these bytes, without a domain.
@@ -205,7 +205,7 @@ class NodeKey:
         return self._key.sign(content)
 
     def private_key(self) -> Ed25519PrivateKey:
-        """The key as an object of `cryptography`, for certificates and for `key_file.py`."""
+        """Return the key as a `cryptography` object, for use in certificates and key files."""
         return self._key
 
     def __repr__(self) -> str:

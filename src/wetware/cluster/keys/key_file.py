@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ephemeral_key", "load_key", "load_or_create_key", "private_directory"]
 
-_LONGEST: Final = 4096
+_MAX_KEY_FILE_BYTES: Final = 4096
 
 
 def ephemeral_key() -> NodeKey:
@@ -44,7 +44,7 @@ def load_key(path: Path) -> NodeKey:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-    content = pem(read_beginning(path, _LONGEST, called=f"the key {path}"), f"the key {path}")
+    content = pem(read_beginning(path, _MAX_KEY_FILE_BYTES, called=f"the key {path}"), f"the key {path}")
     try:
         key = load_pem_private_key(content, password=None)
     except (ValueError, TypeError) as error:

@@ -17,9 +17,9 @@ __all__ = [
     "ANY_HOST",
     "Address",
     "address_of",
+    "advertised_addresses",
     "is_loopback",
     "parse_address",
-    "stated_addresses",
 ]
 
 ADDRESS_KEY: Final = "ww.addr"
@@ -27,9 +27,11 @@ ADDRESS_KEY: Final = "ww.addr"
 ANY_HOST: Final = "*"
 """The wildcard host for listening on all of this machine's IPv4 and IPv6 addresses."""
 
-_LONGEST: Final = 255
+_MAX_HOST_LENGTH: Final = 255
 _DNS: Final = "dns:"
-_FORM: Final = re.compile(r"(?:\[(?P<v6>[^\s\[\]/]+)\]|(?P<host>[^\s\[\]/:]+))(?::(?P<port>[0-9]{1,5}))?")
+_ADDRESS_PATTERN: Final = re.compile(
+    r"(?:\[(?P<v6>[^\s\[\]/]+)\]|(?P<host>[^\s\[\]/:]+))(?::(?P<port>[0-9]{1,5}))?"
+)
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -49,7 +51,7 @@ class Address:
 
     @property
     def is_loopback(self) -> bool:
-        """Whether the address can be reached from this machine alone."""
+        """Whether the address is reachable only from this machine."""
         return is_loopback(self.host)
 
     @property
@@ -71,7 +73,7 @@ class Address:
 
 
 def address_of(target: tuple[Any, ...]) -> Address:
-    """Convert a socket address. A link-local IPv6 address (fe80::…) keeps its interface."""
+    """Convert a socket address to an `Address`. A link-local IPv6 address (fe80::…) keeps its interface."""
     host, port, *more = target
     scope = more[1] if len(more) == 2 else 0
     return Address(f"{host}%{scope}" if scope and "%" not in host else host, port)
@@ -98,13 +100,13 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
     text = text.strip()
     if text.startswith(_DNS) and not text.removeprefix(_DNS).isdigit():  # `dns:1234` is a host named "dns"
         text = text.removeprefix(_DNS)
-    found = _FORM.fullmatch(text)
+    found = _ADDRESS_PATTERN.fullmatch(text)
     if found is not None:
         host, port = found["v6"] or found["host"], found["port"]
     else:
         host, port = text, None  # an IPv6 address without brackets has no port
     if (
-        len(host) > _LONGEST
+        len(host) > _MAX_HOST_LENGTH
         or not host.isprintable()
         or (found is None and not _is_v6(host))
         or (port is None and default_port is None)
@@ -124,13 +126,13 @@ def _is_v6(text: str) -> bool:
 
 
 def addresses_of(given: Address | str | Iterable[Address | str]) -> tuple[Address, ...]:
-    """The tuple of the given addresses: one or several, as text or parsed. Raises as `parse_address`."""
+    """Convert one or several addresses to a tuple of `Address`. Text is parsed with `parse_address`."""
     several = (given,) if isinstance(given, str | Address) else given
     return tuple(each if isinstance(each, Address) else parse_address(each) for each in several)
 
 
-def stated_addresses(meta: Iterable[str]) -> list[Address]:
-    """The addresses that a node states in its metadata; other entries are left out."""
+def advertised_addresses(meta: Iterable[str]) -> list[Address]:
+    """Return the IP addresses that a node advertises in its metadata."""
     found = []
     for entry in meta:
         key, _, value = entry.partition("=")

@@ -28,12 +28,12 @@ __all__ = ["CertificateError", "authority_pem", "key_hash", "node_pem", "peer_of
 
 _SEED: Final = sha256(b"wetware null authority: this key is public and carries no trust").digest()
 _NAME: Final = "wetware null authority"
-_BEGIN: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
-_END: Final = dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC)  # RFC 5280: no expiry
+_VALID_FROM: Final = dt.datetime(2000, 1, 1, tzinfo=dt.UTC)
+_VALID_UNTIL: Final = dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC)  # RFC 5280: no expiry
 
 
 class CertificateError(RemoteError):
-    """The peer's certificate is not that of a node."""
+    """The peer's certificate is not a valid node certificate."""
 
 
 def _certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
@@ -64,8 +64,8 @@ def _certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
         .issuer_name(name(_NAME))
         .public_key(public)
         .serial_number(int.from_bytes(sha256(key.public_key).digest()[:16], "big") | 1)
-        .not_valid_before(_BEGIN)
-        .not_valid_after(_END)
+        .not_valid_before(_VALID_FROM)
+        .not_valid_after(_VALID_UNTIL)
         .add_extension(
             x509.BasicConstraints(ca=authority, path_length=0 if authority else None), critical=True
         )
@@ -78,14 +78,14 @@ def _certificate(subject: str, key: PeerId, *, authority: bool) -> Certificate:
 
 @cache
 def authority_pem() -> str:
-    """The null authority's own certificate, in PEM form."""
+    """Return the self-signed certificate of the placeholder certificate authority, in PEM format."""
     from cryptography.hazmat.primitives.serialization import Encoding
 
     return _certificate(_NAME, NodeKey(_SEED).peer, authority=True).public_bytes(Encoding.PEM).decode()
 
 
 def node_pem(key: NodeKey) -> bytes:
-    """A node's private key and certificate, in PEM form, as `SSLContext.load_cert_chain` reads them."""
+    """Return a node's private key and certificate in PEM format, for `SSLContext.load_cert_chain`."""
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     private = key.private_key().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
@@ -111,6 +111,6 @@ def peer_of_certificate(der: bytes) -> PeerId:
 
 
 def key_hash(peer: PeerId) -> bytes:
-    """The SHA-256 of a peer's public key as SubjectPublicKeyInfo. A login names the channel's ends by it."""
+    """Return the SHA-256 of a peer's public key (SubjectPublicKeyInfo), which binds a login to a channel."""
     # RFC 8410, section 4: SEQUENCE { SEQUENCE { OID 1.3.101.112 }, BIT STRING }
     return sha256(bytes.fromhex("302a300506032b6570032100") + peer.public_key).digest()

@@ -57,7 +57,7 @@ async def dial(
         WrongPeerError: the node is not the expected one.
     """
     loop = asyncio.get_running_loop()
-    caller = _Caller()
+    caller = _HandshakeReader()
     try:
         async with asyncio.timeout(STEP_TIMEOUT):
             local = connect_locally(address)
@@ -68,7 +68,7 @@ async def dial(
     except TimeoutError:
         raise UnreachableError(f"{address} does not answer") from None
     except OSError as error:
-        raise UnreachableError(f"{address}: {_in_words(error)}") from None
+        raise UnreachableError(f"{address}: {_describe_os_error(error)}") from None
     transport = caller.transport
     assert transport is not None, "the connection stands"
     try:
@@ -87,7 +87,10 @@ async def dial(
 
 
 async def why_silent(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str | PeerId:
-    """Diagnose over TCP why an address does not answer datagrams: return a reason, or the node there."""
+    """Connect over TCP to find out why an address does not respond to UDP.
+
+    Return the error message if the connection fails, and otherwise the peer id of the node at that address.
+    """
     try:
         secured = await dial(address, tls, ring, ns)
     except WetwareError as error:
@@ -96,8 +99,10 @@ async def why_silent(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str 
     return secured.peer.peer
 
 
-async def _handshake(caller: _Caller, address: Address, me: End, ring: KeyRing, ns: str) -> tuple[End, bytes]:
-    """The node at the other end, and the name of the connection."""
+async def _handshake(
+    caller: _HandshakeReader, address: Address, me: End, ring: KeyRing, ns: str
+) -> tuple[End, bytes]:
+    """Perform the pre-TLS handshake. Return the remote node and the connection's name."""
     transport = caller.transport
     assert transport is not None, "the connection stands"
     try:
@@ -126,7 +131,7 @@ async def _handshake(caller: _Caller, address: Address, me: End, ring: KeyRing, 
         raise UnreachableError(f"{address} is not a node of this cluster") from None
 
 
-class _Caller(asyncio.BufferedProtocol):
+class _HandshakeReader(asyncio.BufferedProtocol):
     """Reads exactly the requested number of bytes, leaving the rest for TLS.
 
     The challenge is read unprompted, because uvloop always starts reading immediately.
@@ -137,26 +142,26 @@ class _Caller(asyncio.BufferedProtocol):
         self.total = 0
         self._content = bytearray(CHALLENGE_BYTES)
         self._filled = 0
-        self._taken = False
+        self._challenge_read = False
         self._waiter: asyncio.Future[None] | None = None
         self._ended = False
 
     async def read(self, count: int) -> bytes:
-        """The next `count` bytes; the first call gives the challenge.
+        """Read the next `count` bytes. The first call returns the challenge.
 
         Raises:
-            EOFError: the connection has ended before.
+            EOFError: the connection closed before enough bytes arrived.
         """
         transport = self.transport
         if self._ended or transport is None:
             raise EOFError
-        if self._taken:
+        if self._challenge_read:
             self._content, self._filled = bytearray(count), 0
             transport.resume_reading()
         if self._filled < count:
             self._waiter = asyncio.get_running_loop().create_future()
             await self._waiter
-        self._taken = True
+        self._challenge_read = True
         return bytes(self._content)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -168,7 +173,7 @@ class _Caller(asyncio.BufferedProtocol):
         return memoryview(self._content)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Called by asyncio when bytes have come."""
+        """Called by asyncio when data has been received."""
         self._filled += nbytes
         self.total += nbytes
         if self._filled == len(self._content):
@@ -191,7 +196,7 @@ class _Caller(asyncio.BufferedProtocol):
             self._waiter.set_exception(EOFError())
 
 
-def _in_words(error: OSError) -> str:
+def _describe_os_error(error: OSError) -> str:
     text = error.strerror or str(error) or type(error).__name__
     if "Connect call failed" in text or isinstance(error, ConnectionRefusedError):
         text = "connection refused: nothing is listening at that address"

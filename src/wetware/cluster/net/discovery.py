@@ -8,7 +8,7 @@ Invariants:
 2. Static names are resolved again on each attempt, off the event loop. A name may resolve to many nodes, as a
    headless service's does: a few of its addresses are greeted each time, and any one member introduces the
    rest.
-3. An address is greeted at most every `_FIRST` seconds, however many sources list it.
+3. An address is greeted at most every `_MIN_RETRY_SECONDS` seconds, however many sources list it.
 4. When this machine's addresses change, all discovery methods are retried immediately.
 5. A static address that stays silent is logged once, with the cause.
 
@@ -38,17 +38,17 @@ if TYPE_CHECKING:
 
 __all__ = ["MULTICAST", "Discovery", "multicast_socket"]
 
-_FIRST: Final = 0.1
-_LAST: Final = 10.0
+_MIN_RETRY_SECONDS: Final = 0.1
+_MAX_RETRY_SECONDS: Final = 10.0
 _MAX_SCAN_INTERVAL_SECONDS: Final = 15.0
 """The maximum time between two scans of the runtime directory. New nodes scan it themselves."""
-_AT_ONCE: Final = 4
+_GREETINGS_PER_SCAN: Final = 4
 """The number of local nodes greeted per scan. Any one of them introduces the rest."""
-_OF_A_NAME: Final = 8
+_MAX_ADDRESSES_PER_NAME: Final = 8
 """The number of addresses of one name that are greeted per attempt."""
-_NETWORK: Final = 3.0
+_NETWORK_CHECK_SECONDS: Final = 3.0
 """Seconds between two checks of this machine's own addresses."""
-_SILENCE: Final = 8.0
+_SILENCE_WARNING_SECONDS: Final = 8.0
 """Seconds before a silent address is reported. Until then, the nodes may still be starting."""
 
 log: Final = logging.getLogger("wetware.cluster")
@@ -81,13 +81,13 @@ class Discovery:
         self._backoffs: dict[Any, ExponentialBackoff] = {}
         self._groups = [(group, UdpSocket(group.sock, membership.receive)) for group in groups]
         self._explain = explain
-        self._silent: dict[Address, float] = {}  # the time since when it is silent
-        self._told: set[tuple[Address, str]] = set()
-        self._explaining: dict[Address, asyncio.Task[None]] = {}
+        self._silent_since: dict[Address, float] = {}  # the time since when it is silent
+        self._logged_warnings: set[tuple[Address, str]] = set()
+        self._diagnosis_tasks: dict[Address, asyncio.Task[None]] = {}
         self._networks: object = None
         self._task: asyncio.Task[None] | None = None
         self.resolved: dict[Address, str] = {}
-        """The outcome for each static address, in words, for messages to the user."""
+        """A human-readable status for each static address, for use in messages."""
 
     async def start(self) -> None:
         """Begin to look for nodes."""
@@ -97,36 +97,36 @@ class Discovery:
 
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
-        look = ExponentialBackoff(_FIRST, _MAX_SCAN_INTERVAL_SECONDS, self._random)
-        call = ExponentialBackoff(_FIRST, 30.0, self._random)
+        look = ExponentialBackoff(_MIN_RETRY_SECONDS, _MAX_SCAN_INTERVAL_SECONDS, self._random)
+        call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
         seen = float("-inf")
         while True:
             now = loop.time()
-            if self._reaches_out and now - seen >= _NETWORK:
+            if self._searches_network and now - seen >= _NETWORK_CHECK_SECONDS:
                 seen = now
-                if self._look_at_networks():
-                    call = ExponentialBackoff(_FIRST, 30.0, self._random)
+                if self._check_networks():
+                    call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
             if self._local is not None and look.due(now):
-                self._look(now)
+                self._greet_local_nodes(now)
             if self._groups and call.due(now):
-                self._call_groups()
+                self._greet_groups()
             async with asyncio.TaskGroup() as calls:  # a slow DNS lookup must not delay the others
                 for address in self._static:
                     if self._backoff(address).due(now):
-                        calls.create_task(self._call(address))
+                        calls.create_task(self._greet_static_address(address))
             waits = [self._backoff(address).next for address in self._static]
             waits += [look.next] if self._local is not None else []
             waits += [call.next] if self._groups else []
-            waits += [seen + _NETWORK] if self._reaches_out else []
-            due = min(waits, default=now + _LAST)
-            await asyncio.sleep(max(due - loop.time(), _FIRST / 2))
+            waits += [seen + _NETWORK_CHECK_SECONDS] if self._searches_network else []
+            due = min(waits, default=now + _MAX_RETRY_SECONDS)
+            await asyncio.sleep(max(due - loop.time(), _MIN_RETRY_SECONDS / 2))
 
     @property
-    def _reaches_out(self) -> bool:
-        """Whether nodes are looked for beyond this machine."""
+    def _searches_network(self) -> bool:
+        """Whether discovery searches for nodes on other machines."""
         return bool(self._groups or self._static)
 
-    def _look_at_networks(self) -> bool:
+    def _check_networks(self) -> bool:
         """Check this machine's own addresses. Return True if they have changed since the last check."""
         before, self._networks = self._networks, own_addresses()
         if before == self._networks:
@@ -135,7 +135,7 @@ class Discovery:
             self._backoffs.pop(address, None)
         return True
 
-    def _call_groups(self) -> None:
+    def _greet_groups(self) -> None:
         """Greet the multicast groups, including on networks that have appeared since the last call."""
         problem: OSError | None = None
         called = False
@@ -155,9 +155,11 @@ class Discovery:
             )
 
     def _backoff(self, what: Any) -> ExponentialBackoff:
-        return self._backoffs.setdefault(what, ExponentialBackoff(_FIRST, _LAST, self._random))
+        return self._backoffs.setdefault(
+            what, ExponentialBackoff(_MIN_RETRY_SECONDS, _MAX_RETRY_SECONDS, self._random)
+        )
 
-    def _look(self, now: float) -> None:
+    def _greet_local_nodes(self, now: float) -> None:
         """Greet the nodes in the runtime directory that are not yet members."""
         assert self._local is not None, "there is a directory to look into"
         core = self._membership.core
@@ -169,12 +171,12 @@ class Discovery:
         for gone in [what for what in self._backoffs if not isinstance(what, Address) and what not in absent]:
             del self._backoffs[gone]
         due = [entry for entry in absent if self._backoff(entry).is_due(now)]
-        for entry in self._random.sample(due, min(len(due), _AT_ONCE)):
+        for entry in self._random.sample(due, min(len(due), _GREETINGS_PER_SCAN)):
             self._backoff(entry).due(now)
             self._membership.greet((entry.address.host, entry.address.port))
 
-    async def _call(self, address: Address) -> None:
-        """Greet the node at an address that the user named, unless it is a member."""
+    async def _greet_static_address(self, address: Address) -> None:
+        """Send a greeting to a configured address, unless the node there is already a member."""
         try:
             targets = await self._resolve(address)
         except OSError as error:
@@ -190,15 +192,18 @@ class Discovery:
         self.resolved[address] = "does not answer" if found is None else f"is {found}"
         now = asyncio.get_running_loop().time()
         if found is not None:
-            self._silent.pop(address, None)
-        elif now - self._silent.setdefault(address, now) >= _SILENCE and address not in self._explaining:
-            self._explaining[address] = asyncio.create_task(self._say_why(address))
+            self._silent_since.pop(address, None)
+        elif (
+            now - self._silent_since.setdefault(address, now) >= _SILENCE_WARNING_SECONDS
+            and address not in self._diagnosis_tasks
+        ):
+            self._diagnosis_tasks[address] = asyncio.create_task(self._log_silence_reason(address))
 
     async def _resolve(self, address: Address) -> list[Any]:
-        """The socket addresses of a name or number, of the kinds that this node has sockets for.
+        """Resolve an address to socket addresses, in the address families that this node listens on.
 
         Raises:
-            OSError: there is no such address.
+            OSError: the address cannot be resolved.
         """
         families = self._membership.families
         if address.is_numeric and ":" not in address.host and socket.AF_INET in families:
@@ -209,23 +214,23 @@ class Discovery:
         targets = [target for family, *_, target in found if family in families]
         if not targets:
             raise OSError("this node does not listen on that address family (see --listen)")
-        return self._random.sample(targets, min(len(targets), _OF_A_NAME))
+        return self._random.sample(targets, min(len(targets), _MAX_ADDRESSES_PER_NAME))
 
-    async def _say_why(self, address: Address) -> None:
-        """Log, once, why an address that the user named is silent."""
+    async def _log_silence_reason(self, address: Address) -> None:
+        """Log, once, why a configured address does not respond."""
         why = f"{address} does not answer" if self._explain is None else await self._explain(address)
         if why:
             self.resolved[address] = why.removeprefix(f"{address}").lstrip(": ")
             self._warn(address, f"{why}; will retry")
 
     def _warn(self, address: Address, what: str) -> None:
-        if (address, what) not in self._told:
-            self._told.add((address, what))
+        if (address, what) not in self._logged_warnings:
+            self._logged_warnings.add((address, what))
             log.warning("%s", what)
 
     async def close(self) -> None:
         """Stop looking for nodes."""
-        tasks = [task for task in (self._task, *self._explaining.values()) if task is not None]
+        tasks = [task for task in (self._task, *self._diagnosis_tasks.values()) if task is not None]
         for task in tasks:
             task.cancel()
         if tasks:

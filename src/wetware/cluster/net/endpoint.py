@@ -19,15 +19,15 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["Endpoint", "bind_pair", "own_addresses", "reachable_hosts", "resolved"]
+__all__ = ["Endpoint", "bind_pair", "own_addresses", "reachable_hosts", "resolve_address"]
 
-_ATTEMPTS: Final = 32
+_MAX_BIND_ATTEMPTS: Final = 32
 _MAX_PUBLISHED_ADDRESSES: Final = 8
 """The maximum number of addresses to publish."""
 _SIOCGIFADDR: Final = 0x8915
 # Documentation addresses (RFC 5737, RFC 3849), used to look up the default route.
-_ELSEWHERE: Final = ("192.0.2.1", "2001:db8::1")
-_V6: Final = 2
+_ROUTE_PROBE_HOSTS: Final = ("192.0.2.1", "2001:db8::1")
+_MAX_IPV6_ADDRESSES: Final = 2
 """The maximum number of IPv6 addresses to publish alongside IPv4. Machines often have many."""
 
 log: Final = logging.getLogger("wetware.cluster")
@@ -53,27 +53,27 @@ class Endpoint:
         self._advertise = advertise
 
     async def bind(self) -> tuple[list[socket.socket], list[socket.socket]]:
-        """Make the sockets: those for streams, and those for datagrams.
+        """Create and bind the sockets. Return the list of TCP sockets and the list of UDP sockets.
 
         Raises:
-            LocalError: the address is in use or not this machine's, or a name is unknown.
+            LocalError: the address is in use or does not belong to this machine, or a name is unknown.
         """
         if self._advertise is not None:
             _check_brackets(self._advertise)
-            self._advertise = await self._own("--advertise", self._advertise)
+            self._advertise = await self._resolve_own_name("--advertise", self._advertise)
         if not self.address.is_numeric and not self.address.is_loopback:
-            await self._own("--listen", self.address)
+            await self._resolve_own_name("--listen", self.address)
         stream, datagram = await bind_pair(self.address)
         self.address = Address(*stream.getsockname()[:2])
-        beside = await bind_beside(self.address.port) if self.every_kind else None
+        beside = await bind_ipv6_pair(self.address.port) if self.every_kind else None
         self.every_kind = beside is not None
         if beside is None:
             return [stream], [datagram]
         return [stream, beside[0]], [datagram, beside[1]]
 
-    async def _own(self, option: str, named: Address) -> Address:
+    async def _resolve_own_name(self, option: str, named: Address) -> Address:
         """Resolve a name of this machine, and warn if other machines cannot reach the result."""
-        found = await resolved(named)
+        found = await resolve_address(named)
         if found.is_loopback and not named.is_loopback:
             log.warning(
                 "%s: %s resolves to %s on this machine (/etc/hosts), which other machines cannot reach; "
@@ -97,18 +97,20 @@ class Endpoint:
             hosts = reachable_hosts(self.address.host, way)
             if self.every_kind:
                 more = [host for host in reachable_hosts("::", way) if not is_loopback(host)]
-                hosts = [host for host in hosts if not more or not is_loopback(host)] + more[:_V6]
+                hosts = [host for host in hosts if not more or not is_loopback(host)] + more[
+                    :_MAX_IPV6_ADDRESSES
+                ]
         return [Address(host, port) for host in hosts]
 
     def told_to_clients(self) -> Address:
-        """The address under which a client on this machine finds this node."""
+        """Return the address at which clients on this machine can reach this node."""
         if self.address.is_wildcard:
             return Address("::1" if ":" in self.address.host else "127.0.0.1", self.address.port)
         return self.address
 
 
 def _check_brackets(advertised: Address) -> None:
-    """Refuse `ADDRESS:PORT` with one of this machine's IPv6 addresses: it reads as a different address."""
+    """Reject a local IPv6 address that has a port but no brackets, since it parses as a different address."""
     host, _, port = advertised.host.rpartition(":")
     if not advertised.port and port.isdigit():
         own = own_addresses()
@@ -120,17 +122,17 @@ def _check_brackets(advertised: Address) -> None:
 
 
 async def bind_pair(address: Address) -> tuple[socket.socket, socket.socket]:
-    """A TCP socket and a UDP socket on the same port; 0 chooses one that is free in both.
+    """Bind a TCP socket and a UDP socket to the same port. Port 0 selects a port that is free for both.
 
     Raises:
-        LocalError: the address is in use, or not this machine's.
+        LocalError: the address is in use, or does not belong to this machine.
     """
     try:
         found = await _addresses(address.host, address.port)
     except OSError as error:
         raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
     family, _, _, _, target = found[0]
-    for attempt in range(_ATTEMPTS):
+    for attempt in range(_MAX_BIND_ATTEMPTS):
         stream = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
         datagram = socket.socket(family, socket.SOCK_DGRAM)
         try:
@@ -144,7 +146,7 @@ async def bind_pair(address: Address) -> tuple[socket.socket, socket.socket]:
         except OSError as error:
             stream.close()
             datagram.close()
-            if address.port == 0 and error.errno == errno.EADDRINUSE and attempt + 1 < _ATTEMPTS:
+            if address.port == 0 and error.errno == errno.EADDRINUSE and attempt + 1 < _MAX_BIND_ATTEMPTS:
                 continue
             raise LocalError(f"cannot listen on {address}: {error.strerror or error}") from None
         except BaseException:
@@ -164,8 +166,8 @@ async def _addresses(host: str, port: int | None) -> list[Any]:
     return list(found)
 
 
-async def resolved(address: Address) -> Address:
-    """An address with an IP address in place of its name: one that other machines can reach, if there is any.
+async def resolve_address(address: Address) -> Address:
+    """Resolve an address's host name to an IP address, preferring one that is not a loopback address.
 
     Raises:
         LocalError: the name is unknown.
@@ -181,30 +183,32 @@ async def resolved(address: Address) -> Address:
 
 
 def reachable_hosts(wildcard: str, towards: Iterable[str] = ()) -> list[str]:
-    """Return this machine's addresses in the wildcard's family, most likely first, or else loopback.
+    """Return this machine's addresses in the same family as `wildcard`, the most likely reachable first.
+
+    If there are none, return the loopback address.
 
     Args:
-        wildcard: such as `0.0.0.0`.
+        wildcard: a wildcard address, such as `0.0.0.0`.
         towards: known destinations; the local addresses that route to them come first.
     """
     family = socket.AF_INET6 if ":" in wildcard else socket.AF_INET
     found: list[str] = []
-    for host in (*towards, *_ELSEWHERE):
+    for host in (*towards, *_ROUTE_PROBE_HOSTS):
         with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
             if Address(host, 0).is_numeric:  # a name would have to be resolved, which blocks
                 probe.connect((host, 9))  # sends nothing: it only looks up the route
                 found.append(str(probe.getsockname()[0]))
-    found += _of_interfaces(family)
+    found += _interface_addresses(family)
     usual = [host for host in dict.fromkeys(found) if not is_loopback(host)]
     return usual[:_MAX_PUBLISHED_ADDRESSES] or ["::1" if family == socket.AF_INET6 else "127.0.0.1"]
 
 
 def own_addresses() -> frozenset[str]:
-    """All addresses of this machine's network interfaces, as far as the system lists them."""
-    return frozenset([*_of_interfaces(socket.AF_INET), *_of_interfaces(socket.AF_INET6)])
+    """Return the addresses of this machine's network interfaces, if the system can list them."""
+    return frozenset([*_interface_addresses(socket.AF_INET), *_interface_addresses(socket.AF_INET6)])
 
 
-async def bind_beside(port: int) -> tuple[socket.socket, socket.socket] | None:
+async def bind_ipv6_pair(port: int) -> tuple[socket.socket, socket.socket] | None:
     """Bind IPv6 sockets to the same port as the IPv4 ones. Return None if IPv6 is unavailable."""
     if not socket.has_ipv6:
         return None
@@ -214,8 +218,8 @@ async def bind_beside(port: int) -> tuple[socket.socket, socket.socket] | None:
         return None
 
 
-def _of_interfaces(family: socket.AddressFamily) -> list[str]:
-    """The addresses of the network interfaces for one kind, as far as the system lists them."""
+def _interface_addresses(family: socket.AddressFamily) -> list[str]:
+    """Return the interface addresses of one address family, if the system can list them."""
     if not sys.platform.startswith("linux"):
         return []
     import fcntl

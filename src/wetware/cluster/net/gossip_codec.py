@@ -2,10 +2,10 @@
 
 Invariants:
 
-1. For any input, reading returns an `Incoming` or raises `GossipError`. Size limits are checked before
+1. For any input, reading returns an `IncomingGossip` or raises `GossipError`. Size limits are checked before
    parsing (`tests/cluster/test_cluster_fuzz.py`).
 2. A signature is verified only if the signed content would change something, and verified heartbeats are
-   cached (`Checked`). Entries that fail verification are dropped and counted
+   cached (`VerifiedHeartbeatCache`). Entries that fail verification are dropped and counted
    (test_forged_entries_are_dropped_and_counted).
 3. The layer below authenticates the sender. If it knows the sender (a channel), that is compared with the
    sender in the message. If it cannot (a sealed datagram), the message is trusted.
@@ -21,8 +21,14 @@ from wetware.capnp.wire.packing import pack, unpack
 from wetware.capnp.wire.segments import Limits
 from wetware.cluster.core.anti_entropy import BUCKETS
 from wetware.cluster.core.heartbeat import HeartbeatError, read_heartbeat, sign_heartbeat
-from wetware.cluster.core.messages import Digest, Known, News, Obituary, Probe
-from wetware.cluster.keys.envelope import EnvelopeError, Use, parse_envelope, seal, verify_envelope
+from wetware.cluster.core.messages import BucketMembers, Digest, News, Obituary, Probe
+from wetware.cluster.keys.envelope import (
+    EnvelopeError,
+    EnvelopePurpose,
+    parse_envelope,
+    seal,
+    verify_envelope,
+)
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import RemoteError, WetwareError
 from wetware.schema.cluster_capnp import Gossip as Wire
@@ -36,24 +42,32 @@ if TYPE_CHECKING:
     from wetware.cluster.core.messages import Message
     from wetware.cluster.keys.identity import NodeKey
 
-__all__ = ["MAX_MESSAGE", "Checked", "GossipError", "Incoming", "KeyVoice", "read_gossip", "write_gossip"]
+__all__ = [
+    "MAX_MESSAGE",
+    "GossipError",
+    "IncomingGossip",
+    "KeyVoice",
+    "VerifiedHeartbeatCache",
+    "read_gossip",
+    "write_gossip",
+]
 
 MAX_MESSAGE: Final = 128 << 10
 """The maximum size of a message in bytes."""
 MAX_ITEMS: Final = 4096
 
-OBITUARY: Final = Use("ww.obituary", b"\xde\xec")
+OBITUARY: Final = EnvelopePurpose("ww.obituary", b"\xde\xec")
 _LIMITS: Final = Limits(
     traversal_words=4 * MAX_MESSAGE // 8, nesting=6, segments=1, message_bytes=MAX_MESSAGE
 )
-_SMALL: Final = Limits(traversal_words=256, nesting=4, segments=1, message_bytes=1024)
+_OBITUARY_LIMITS: Final = Limits(traversal_words=256, nesting=4, segments=1, message_bytes=1024)
 
 
-_FEW_CHECKED: Final = 32
+_MIN_CACHED_HEARTBEATS: Final = 32
 _MAX_CACHED_HEARTBEATS: Final = 4096
 
 
-class Checked:
+class VerifiedHeartbeatCache:
     """A cache of recently verified heartbeats, keyed by their signed bytes.
 
     The same heartbeat arrives from several nodes, and parsing it takes as long as verifying it. Each entry
@@ -67,15 +81,15 @@ class Checked:
         self._beats: dict[bytes, Heartbeat] = {}
 
     def expect(self, nodes: int) -> None:
-        """Size the cache for the last few heartbeats of each of `nodes` nodes."""
-        self.most = min(_MAX_CACHED_HEARTBEATS, _FEW_CHECKED + 8 * nodes)
+        """Resize the cache so that it holds a few heartbeats per node in a cluster of `nodes` nodes."""
+        self.most = min(_MAX_CACHED_HEARTBEATS, _MIN_CACHED_HEARTBEATS + 8 * nodes)
 
     def get(self, signed: bytes) -> Heartbeat | None:
-        """The heartbeat with these signed bytes, if it was checked recently."""
+        """Return the cached heartbeat with these signed bytes, or None if it was not verified recently."""
         return self._beats.get(signed)
 
     def put(self, beat: Heartbeat) -> None:
-        """Keep a heartbeat whose signature was checked."""
+        """Cache a heartbeat whose signature has been verified."""
         self._beats[beat.signed] = beat
         while len(self._beats) > self.most:
             del self._beats[next(iter(self._beats))]
@@ -86,7 +100,7 @@ class GossipError(RemoteError):
 
 
 @dataclass(frozen=True, slots=True)
-class Incoming:
+class IncomingGossip:
     """A parsed message whose relevant signatures have been verified.
 
     Attributes:
@@ -112,7 +126,7 @@ class KeyVoice:
         self.meta = tuple(meta)
 
     def beat(self, epoch: int, seq: int, ttl: int, lag: int = 0) -> Heartbeat:
-        """A heartbeat of this node."""
+        """Create and sign a heartbeat for this node."""
         return sign_heartbeat(
             self._key,
             epoch=epoch,
@@ -125,13 +139,13 @@ class KeyVoice:
         )
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:
-        """An obituary that this node signs."""
+        """Create and sign a death notice (obituary) for `peer`."""
         payload = bytes(frame(WireObituary.new(peer=peer.binary, epoch=epoch, seq=seq)))
         return Obituary(peer, epoch, seq, self._key.peer, seal(self._key, OBITUARY, payload))
 
 
 def write_gossip(sender: PeerId, message: Message) -> bytes:
-    """The bytes of a message."""
+    """Serialize a gossip message."""
     match message:
         case News():
             wire = Wire.new(
@@ -157,7 +171,7 @@ def write_gossip(sender: PeerId, message: Message) -> bytes:
             )
         case Digest():
             wire = Wire.new(sender=sender.binary, digest={"buckets": message.buckets})
-        case Known():
+        case BucketMembers():
             wire = Wire.new(
                 sender=sender.binary,
                 known={
@@ -169,13 +183,13 @@ def write_gossip(sender: PeerId, message: Message) -> bytes:
     return pack(frame(wire))
 
 
-def read_gossip(data: bytes, core: Gossip, checked: Checked | None = None) -> Incoming:
-    """Read a message, and verify those parts that are news to `core`.
+def read_gossip(data: bytes, core: Gossip, checked: VerifiedHeartbeatCache | None = None) -> IncomingGossip:
+    """Parse a gossip message, and verify the signatures of the entries that `core` does not know yet.
 
     Args:
-        data: the bytes.
-        core: the membership core, which knows what is news.
-        checked: heartbeats that were checked before; new ones are added.
+        data: the serialized message.
+        core: the membership core, which decides whether an entry is new.
+        checked: the cache of verified heartbeats; newly verified heartbeats are added to it.
 
     Raises:
         GossipError: the bytes are not a valid message.
@@ -186,31 +200,33 @@ def read_gossip(data: bytes, core: Gossip, checked: Checked | None = None) -> In
         wire = Wire.read(unpack(bytes(data), limits=_LIMITS), _LIMITS)
         sender = PeerId(bytes(wire.sender))
         if wire.which == "news":
-            return _news(sender, wire.news, core, checked)
+            return _parse_news(sender, wire.news, core, checked)
         message: Message
         if wire.which == "probe":
             probe = wire.probe
             message = Probe(PeerId(bytes(probe.peer)), (probe.epoch, probe.seq), PeerId(bytes(probe.origin)))
         elif wire.which == "digest":
             if len(wire.digest.buckets) != BUCKETS:
-                raise GossipError(f"a digest must have {BUCKETS} buckets")
+                raise GossipError(f"invalid membership digest: it must have {BUCKETS} buckets")
             message = Digest(tuple(wire.digest.buckets))
         elif wire.which == "known":
             known = wire.known
             if len(known.buckets) > BUCKETS or len(known.members) > MAX_ITEMS:
-                raise GossipError("the member list is too long")
+                raise GossipError("the member list in the gossip message is too long")
             members = tuple((PeerId(bytes(member.peer)), member.epoch) for member in known.members)
-            message = Known(tuple(known.buckets), members, known.reply)
+            message = BucketMembers(tuple(known.buckets), members, known.reply)
         else:
             raise GossipError("unknown gossip message type")
     except GossipError:
         raise
     except WetwareError as error:
         raise GossipError(f"invalid gossip message: {error}") from None
-    return Incoming(sender, message)
+    return IncomingGossip(sender, message)
 
 
-def _news(sender: PeerId, news: Wire.News, core: Gossip, checked: Checked | None) -> Incoming:
+def _parse_news(
+    sender: PeerId, news: Wire.News, core: Gossip, checked: VerifiedHeartbeatCache | None
+) -> IncomingGossip:
     if len(news.beats) > MAX_ITEMS or len(news.obituaries) > MAX_ITEMS:
         raise GossipError("gossip message has too many entries")
     beats, deaths, forged = [], [], 0
@@ -236,7 +252,7 @@ def _news(sender: PeerId, news: Wire.News, core: Gossip, checked: Checked | None
         except (EnvelopeError, HeartbeatError):
             forged += 1
     found = tuple(death for death in deaths if death is not None)
-    return Incoming(sender, News(tuple(beats), found, news.spread), forged)
+    return IncomingGossip(sender, News(tuple(beats), found, news.spread), forged)
 
 
 def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
@@ -247,11 +263,11 @@ def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
     """
     opened, signature = parse_envelope(signed, OBITUARY)
     try:
-        wire = WireObituary.read(opened.payload, _SMALL)
+        wire = WireObituary.read(opened.payload, _OBITUARY_LIMITS)
         obituary = Obituary(PeerId(bytes(wire.peer)), wire.epoch, wire.seq, opened.peer, signed)
     except WetwareError as error:
         raise EnvelopeError(f"the envelope does not contain a valid leave announcement: {error}") from None
-    if core is not None and not core.is_sad_news(obituary):
+    if core is not None and not core.is_new_obituary(obituary):
         return None
     verify_envelope(opened, signature, OBITUARY)
     return obituary

@@ -45,7 +45,7 @@ __all__ = ["HELLO_TIMEOUT", "Listener"]
 HELLO_TIMEOUT: Final = 5.0
 """The time in seconds that a peer has to send its hello."""
 
-_AT_ONCE: Final = 16
+_ACCEPTS_PER_ITERATION: Final = 16
 """The maximum number of connections accepted per event loop iteration."""
 _BACKLOG: Final = 512
 
@@ -92,17 +92,19 @@ class Listener:
         self._servers: list[asyncio.Server] = []
 
     async def open(self, sock: socket.socket) -> None:
-        """Listen on a bound socket, in addition to those that are listened on already."""
+        """Start accepting connections on an additional bound socket."""
         # asyncio calls `accept` up to `backlog` times per iteration, even if it keeps failing for lack of
         # descriptors. So pass asyncio a small backlog, and set the real one on the socket.
         loop = asyncio.get_running_loop()
-        server = await loop.create_server(lambda: _UnauthenticatedPeer(self), sock=sock, backlog=_AT_ONCE)
+        server = await loop.create_server(
+            lambda: _UnauthenticatedPeer(self), sock=sock, backlog=_ACCEPTS_PER_ITERATION
+        )
         sock.listen(_BACKLOG)
         self._servers.append(server)
         local = listen_locally(sock)
         if local is not None:
             server = await loop.create_unix_server(
-                lambda: _UnauthenticatedPeer(self), sock=local, backlog=_AT_ONCE
+                lambda: _UnauthenticatedPeer(self), sock=local, backlog=_ACCEPTS_PER_ITERATION
             )
             local.listen(_BACKLOG)
             self._servers.append(server)
@@ -114,7 +116,7 @@ class Listener:
             next(iter(self._unauthenticated)).refuse()
 
     def gone(self, connection: _UnauthenticatedPeer) -> None:
-        """A connection is no longer unauthenticated: its hello has come, or it has ended."""
+        """Stop tracking an unauthenticated connection, because its hello has arrived or it has closed."""
         self._unauthenticated.pop(connection, None)
 
     def hello_received(self, connection: _UnauthenticatedPeer, transport: asyncio.Transport) -> None:
@@ -130,11 +132,11 @@ class Listener:
             return
         nonce = secrets.token_bytes(NONCE_BYTES)
         transport.write(answer(self.ring.like(said), self.ns, challenge, self.me, peer.peer, nonce))
-        task = asyncio.get_running_loop().create_task(self._lead_in(transport, peer, challenge))
+        task = asyncio.get_running_loop().create_task(self._secure_and_admit(transport, peer, challenge))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _lead_in(self, transport: asyncio.Transport, peer: End, name: bytes) -> None:
+    async def _secure_and_admit(self, transport: asyncio.Transport, peer: End, name: bytes) -> None:
         try:
             async with self._handshakes:
                 secured = await secure(transport, self.tls, peer, name, server=True)
@@ -152,7 +154,7 @@ class Listener:
             server.close()
 
     async def close(self) -> None:
-        """Accept no more connections, and close those whose handshakes are not complete."""
+        """Stop accepting connections, and close the connections that are still in their handshake."""
         self.shut()
         for connection in list(self._unauthenticated):
             connection.refuse()
@@ -164,7 +166,10 @@ class Listener:
 
 
 class _UnauthenticatedPeer(asyncio.BufferedProtocol):
-    """A connection before its hello: it reads exactly as many bytes as a hello has."""
+    """A connection that has not sent its hello yet.
+
+    It reads only the hello, and leaves later bytes for TLS.
+    """
 
     def __init__(self, listener: Listener) -> None:
         self._listener = listener
@@ -193,28 +198,28 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
         return memoryview(self.said)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Called by asyncio when a part of the hello has come."""
+        """Called by asyncio when part of the hello has been received."""
         self._filled += nbytes
         transport = self._transport
         if self._filled < HELLO_BYTES or transport is None:
             return
         transport.pause_reading()  # the following bytes are for TLS
-        self._part()
+        self._stop_tracking()
         self._listener.hello_received(self, transport)
 
     def refuse(self) -> None:
         """Close the connection without an answer."""
-        self._part()
+        self._stop_tracking()
         self._listener.refused += 1
         if self._transport is not None:
             self._transport.abort()
 
-    def _part(self) -> None:
+    def _stop_tracking(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
         self._listener.gone(self)
 
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - the signature is asyncio's
         """Called by asyncio when the connection has ended, on either side."""
-        self._part()
+        self._stop_tracking()
         self._transport = None

@@ -24,7 +24,7 @@ from wetware.cluster.net.addresses import Address
 __all__ = ["connect_locally", "is_local", "is_own_user", "listen_locally"]
 
 _CREDENTIALS: Final = struct.Struct("3i")  # pid, user, group
-_NOBODY: Final = 65534
+_OVERFLOW_UID: Final = 65534
 """The kernel's overflow uid: any user outside this user namespace, as seen from a container."""
 _LOOPBACK: Final = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
 
@@ -72,7 +72,7 @@ def connect_locally(address: Address) -> socket.socket | None:
 def is_own_user(sock: Any) -> bool:
     """Whether the process at the other end of a Unix socket runs as this process's user."""
     content = sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
-    return bool(_CREDENTIALS.unpack(content)[1] == os.geteuid() != _NOBODY)
+    return bool(_CREDENTIALS.unpack(content)[1] == os.geteuid() != _OVERFLOW_UID)
 
 
 def is_local(transport: Any) -> bool:

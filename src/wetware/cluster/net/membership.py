@@ -5,7 +5,8 @@ Invariants:
 1. The core makes all decisions. This module seals and sends its messages, passes it incoming datagrams, and
    advances its clock every `settings.tick`, after reading the datagrams that have arrived.
 2. A member's address is the source of its latest fresh datagram, or else the one in its heartbeat
-   (`ww.addr`). Up to `_HELD` messages to a peer with an unknown session wait for the reply to a greeting.
+   (`ww.addr`). Up to `_MAX_HELD_MESSAGES` messages to a peer with an unknown session wait for the reply to a
+   greeting.
 3. Waking up costs more than the work that follows. An idle node therefore reads datagrams only once per tick.
    During activity, and briefly afterwards, it reads them immediately
    (test_idle_node_is_not_woken_by_datagrams).
@@ -26,12 +27,18 @@ import time
 from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.cluster.core.datagrams import HEAD_BYTES, SESSION_BYTES, Budget, Datagrams, Heard
+from wetware.cluster.core.datagrams import (
+    HEADER_BYTES,
+    SESSION_BYTES,
+    Datagrams,
+    ReceivedDatagram,
+    TokenBucket,
+)
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.messages import Joined, Left, News, Send, Updated
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
-from wetware.cluster.net.addresses import ADDRESS_KEY, address_of, stated_addresses
-from wetware.cluster.net.gossip_codec import Checked, GossipError, read_gossip, write_gossip
+from wetware.cluster.net.addresses import ADDRESS_KEY, address_of, advertised_addresses
+from wetware.cluster.net.gossip_codec import GossipError, VerifiedHeartbeatCache, read_gossip, write_gossip
 from wetware.cluster.net.udp import UdpSocket
 from wetware.errors import WetwareError
 
@@ -49,21 +56,21 @@ if TYPE_CHECKING:
 
 __all__ = ["ADDRESS_KEY", "Event", "Membership", "addresses_of", "events_of", "has_nodes"]
 
-_PREFERRED: Final = 1200 - HEAD_BYTES - 96
+_PREFERRED_MESSAGE_BYTES: Final = 1200 - HEADER_BYTES - 96
 """The preferred maximum message size, which avoids IP fragmentation on any network."""
-_PART: Final = 32
+_ENTRY_OVERHEAD_BYTES: Final = 32
 """The encoding overhead in bytes of each heartbeat or obituary in a message."""
-_LIVELY: Final = 1.0
-"""How long after an event datagrams are read immediately, in seconds."""
-_HELD: Final = 16
-_HELD_FOR: Final = 2.0
+_LOW_LATENCY_SECONDS: Final = 1.0
+"""How long the node stays in low-latency mode after an event. In that mode it reads datagrams on arrival."""
+_MAX_HELD_MESSAGES: Final = 16
+_HOLD_TIMEOUT_SECONDS: Final = 2.0
 _MAX_SOURCES: Final = 16_384
 _PEER_RATE: Final = (4000, 4000)
 """The rate limit for datagrams from one peer's address: per second, and burst."""
-_INTRODUCTIONS: Final = 4
-_REGREET: Final = 0.3
+_MAX_INTRODUCTIONS: Final = 4
+_GREETING_RETRY_SECONDS: Final = 0.3
 """Seconds before a peer that has not answered a greeting gets another one."""
-_WAITING: Final = 4096
+_MAX_QUEUED_EVENTS: Final = 4096
 """The maximum number of events queued for a reader. Older ones are dropped."""
 
 log: Final = logging.getLogger("wetware.cluster")
@@ -73,8 +80,8 @@ Event = Any
 
 
 def addresses_of(record: Record) -> list[Address]:
-    """The addresses that a node states in its heartbeat."""
-    return stated_addresses(record.beat.meta)
+    """Return the addresses that a node advertises in its heartbeat."""
+    return advertised_addresses(record.beat.meta)
 
 
 class Membership:
@@ -115,17 +122,19 @@ class Membership:
         self.families = tuple(self._sockets)
         self._subscribers: dict[int, Callable[[Event], None]] = {}
         self._sources: OrderedDict[PeerId, Any] = OrderedDict()  # where fresh datagrams came from
-        self._held: dict[PeerId, list[tuple[float, bytes]]] = {}
-        self._greeted: dict[PeerId, float] = {}
-        self._met: dict[PeerId, tuple[float, int]] = {}  # (next introduction, how many are left)
-        self._unauthenticated = Budget(1000, 500)  # for datagrams from addresses of no known peer
-        self._replies = Budget(500, 250)
-        self._introductions = Budget(5, 3)
-        self._addresses: dict[Any, tuple[PeerId, Budget]] = {}  # the peer at an address, and its budget
+        self._held_messages: dict[PeerId, list[tuple[float, bytes]]] = {}
+        self._greeted_at: dict[PeerId, float] = {}
+        self._pending_introductions: dict[
+            PeerId, tuple[float, int]
+        ] = {}  # (next introduction, how many are left)
+        self._unauthenticated = TokenBucket(1000, 500)  # for datagrams from addresses of no known peer
+        self._replies = TokenBucket(500, 250)
+        self._introductions = TokenBucket(5, 3)
+        self._addresses: dict[Any, tuple[PeerId, TokenBucket]] = {}  # the peer at an address, and its budget
         self._nonces = b""
-        self._checked = Checked()
+        self._verified_heartbeats = VerifiedHeartbeatCache()
         self.ignored = 0
-        self._lively_until = float("-inf")
+        self._low_latency_until = float("-inf")
         self._timer: asyncio.TimerHandle | None = None
 
     # --- life ---
@@ -133,7 +142,7 @@ class Membership:
         """Begin to receive datagrams, and to send heartbeats."""
         for udp in self._sockets.values():
             await udp.start()
-        self._stir()
+        self._note_activity()
         self._tick()
 
     def _tick(self) -> None:
@@ -142,55 +151,57 @@ class Membership:
             self.advance()
         except Exception:  # if one bug stopped the heartbeats, the other nodes would declare this one dead
             log.exception("unexpected error in the membership protocol; continuing")
-        if self.is_lively:
+        if self.is_low_latency:
             tick /= 2
-            self._listen_at_once()
+            self._read_on_arrival()
         else:
             for udp in self._sockets.values():
                 udp.rest()
         self._timer = asyncio.get_running_loop().call_later(tick, self._tick)
 
     @property
-    def is_lively(self) -> bool:
+    def is_low_latency(self) -> bool:
         """Whether datagrams are read immediately, because of recent activity or a backlog."""
-        return self._clock() < self._lively_until or bool(self._held) or self._behind
+        return self._clock() < self._low_latency_until or bool(self._held_messages) or self._has_backlog
 
     @property
-    def _behind(self) -> bool:
+    def _has_backlog(self) -> bool:
         return any(udp.behind for udp in self._sockets.values())
 
-    def _listen_at_once(self) -> None:
+    def _read_on_arrival(self) -> None:
         for udp in self._sockets.values():
             udp.listen()
 
-    def _stir(self) -> None:
+    def _note_activity(self) -> None:
         """Read datagrams immediately for a while, because there is activity."""
-        before = self.is_lively
-        self._lively_until = self._clock() + _LIVELY
+        before = self.is_low_latency
+        self._low_latency_until = self._clock() + _LOW_LATENCY_SECONDS
         if not before and self._timer is not None:
-            self._listen_at_once()
+            self._read_on_arrival()
             self._timer.cancel()
             tick = self.core.settings.tick / 4
             self._timer = asyncio.get_running_loop().call_later(tick, self._tick)
 
     def advance(self) -> None:
-        """Read the datagrams that have come, and let time pass in the core."""
+        """Read the pending datagrams, and advance the membership core's clock."""
         for udp in self._sockets.values():
             udp.read()
         now = self._clock()
-        self._carry_out(self.core.advance(now, behind=self._behind))
-        self._checked.expect(len(self.core.table))
-        for peer in [p for p, held in self._held.items() if held[-1][0] < now - _HELD_FOR]:
-            del self._held[peer]
-            self._greeted.pop(peer, None)
-        for peer, greeted in self._greeted.items():
-            source = self._where(peer)
-            if now - greeted >= _REGREET and source is not None:
-                self._greeted[peer] = now
+        self._carry_out(self.core.advance(now, behind=self._has_backlog))
+        self._verified_heartbeats.expect(len(self.core.table))
+        for peer in [
+            p for p, held in self._held_messages.items() if held[-1][0] < now - _HOLD_TIMEOUT_SECONDS
+        ]:
+            del self._held_messages[peer]
+            self._greeted_at.pop(peer, None)
+        for peer, greeted in self._greeted_at.items():
+            source = self._socket_address(peer)
+            if now - greeted >= _GREETING_RETRY_SECONDS and source is not None:
+                self._greeted_at[peer] = now
                 self.greet(source)
-        for peer, (due, left) in list(self._met.items()):
+        for peer, (due, left) in list(self._pending_introductions.items()):
             if peer in self.core.table or not left:
-                del self._met[peer]
+                del self._pending_introductions[peer]
             elif now >= due:
                 self._introduce(peer, now, left - 1)
 
@@ -206,7 +217,7 @@ class Membership:
             udp.close()
 
     def use_ring(self, ring: KeyRing) -> None:
-        """Seal and open datagrams with other keys from now on."""
+        """Use a new key ring to encrypt and decrypt datagrams."""
         self._datagrams.ring = ring
 
     # --- what others ask ---
@@ -221,11 +232,11 @@ class Membership:
         return unsubscribe
 
     def record(self, peer: PeerId) -> Record | None:
-        """The record of a member."""
+        """Return a member's record, or None if the node is not a member."""
         return self.core.table.get(peer)
 
     def addresses(self, peer: PeerId) -> list[Address]:
-        """The addresses of a peer, likeliest first."""
+        """Return a peer's known addresses, the most likely reachable first."""
         found = []
         source = self._sources.get(peer)
         if source is not None:
@@ -236,7 +247,7 @@ class Membership:
         return found
 
     def member_at(self, source: Any) -> PeerId | None:
-        """The member whose datagrams come from a socket address."""
+        """Return the member that sends from this socket address, or None if there is none."""
         found = self._addresses.get(source)
         return found[0] if found is not None and found[0] in self.core.table else None
 
@@ -245,13 +256,13 @@ class Membership:
         self._carry_out(self.core.connection_lost(peer, self._clock()))
 
     def greet(self, address: Any) -> None:
-        """Greet a socket address. If a node of this cluster is there, the two will meet."""
-        self._stir()
-        self._put(self._datagrams.greeting(self._nonce()), address)
+        """Send a greeting to a socket address, so that a cluster node at that address discovers this node."""
+        self._note_activity()
+        self._send_datagram(self._datagrams.greeting(self._nonce()), address)
 
     def call(self, group: Any) -> None:
         """Greet a multicast group, on every network of this machine."""
-        self._stir()
+        self._note_activity()
         udp = self._sockets.get(_family(group))
         if udp is not None:
             udp.send_everywhere(self._datagrams.greeting(self._nonce()), group)
@@ -268,29 +279,33 @@ class Membership:
         if heard is None:
             return True
         if heard.reply:
-            self._stir()
+            self._note_activity()
             if self._replies.take(now):
                 # Reply to the session in the datagram: its sender accepts no other greeting as a response.
-                self._put(self._datagrams.reply(heard, self._nonce()), source)
+                self._send_datagram(self._datagrams.reply(heard, self._nonce()), source)
         else:
-            self._listen(heard, source, now)
+            self._handle_datagram(heard, source, now)
         return True
 
-    def _listen(self, heard: Heard, source: Any, now: float) -> None:
+    def _handle_datagram(self, heard: ReceivedDatagram, source: Any, now: float) -> None:
         """Handle a message or greeting that is addressed to this run of the node."""
         sender = heard.sender
         self._remember(sender, source)
-        for _, held in self._held.pop(sender, ()):
-            self._post(sender, held, source)
+        for _, held in self._held_messages.pop(sender, ()):
+            self._seal_and_send(sender, held, source)
         if heard.met:
-            self._stir()
-            self._greeted.pop(sender, None)
+            self._note_activity()
+            self._greeted_at.pop(sender, None)
             # Every node answers a multicast greeting. Introduce this node to only a few, which tell the rest.
-            if sender not in self.core.table and sender not in self._met and self._introductions.take(now):
-                self._introduce(sender, now, _INTRODUCTIONS)
+            if (
+                sender not in self.core.table
+                and sender not in self._pending_introductions
+                and self._introductions.take(now)
+            ):
+                self._introduce(sender, now, _MAX_INTRODUCTIONS)
             return
         try:
-            incoming = read_gossip(heard.message, self.core, self._checked)
+            incoming = read_gossip(heard.message, self.core, self._verified_heartbeats)
         except GossipError as error:
             log.debug("invalid gossip message from %s: %s", sender, error)
             return
@@ -298,8 +313,11 @@ class Membership:
             self._carry_out(self.core.receive(sender, incoming.message, now))
 
     def _introduce(self, peer: PeerId, now: float, left: int) -> None:
-        """Send this node's heartbeat to a peer; `left` more times, until the peer is a member."""
-        self._met[peer] = (now + _REGREET * (1 + _INTRODUCTIONS - left), left)
+        """Send this node's heartbeat to a peer. Retry up to `left` times until the peer is a member."""
+        self._pending_introductions[peer] = (
+            now + _GREETING_RETRY_SECONDS * (1 + _MAX_INTRODUCTIONS - left),
+            left,
+        )
         for message in self.core.greeting(now):
             self._send(peer, message)
 
@@ -311,7 +329,7 @@ class Membership:
             self._addresses.pop(old, None)
         self._sources[peer] = source
         self._sources.move_to_end(peer)
-        self._addresses[source] = (peer, Budget(*_PEER_RATE))
+        self._addresses[source] = (peer, TokenBucket(*_PEER_RATE))
         if len(self._sources) > _MAX_SOURCES:
             self._addresses.pop(self._sources.popitem(last=False)[1], None)
 
@@ -323,16 +341,16 @@ class Membership:
                 message = instruction.message
                 pieces = written.get(id(message))
                 if pieces is None:
-                    pieces = written[id(message)] = _pieces(self.core.me, message)
+                    pieces = written[id(message)] = _encode_packets(self.core.me, message)
                 for piece in pieces:
                     self._deliver(instruction.to, piece)
             else:
                 if isinstance(instruction, Updated) and instruction.restarted:
                     self._forget_stale_address(instruction.peer)
-                self._tell(instruction)
+                self._notify_subscribers(instruction)
 
     def _forget_stale_address(self, peer: PeerId) -> None:
-        """Forget where a restarted node was heard, if its new heartbeat names other addresses."""
+        """Forget a restarted node's last source address if its new heartbeat does not advertise it."""
         record, source = self.core.table.get(peer), self._sources.get(peer)
         stated = [] if record is None else addresses_of(record)
         if source is not None and stated and address_of(source) not in stated:
@@ -340,26 +358,26 @@ class Membership:
             self._addresses.pop(source, None)
 
     def _send(self, to: PeerId, message: Message) -> None:
-        for piece in _pieces(self.core.me, message):
+        for piece in _encode_packets(self.core.me, message):
             self._deliver(to, piece)
 
     def _deliver(self, to: PeerId, piece: bytes) -> None:
-        source = self._where(to)
+        source = self._socket_address(to)
         if source is None:
             return
         if self._datagrams.knows(to):
-            self._post(to, piece, source)
+            self._seal_and_send(to, piece, source)
             return
         now = self._clock()
-        held = self._held.setdefault(to, [])
+        held = self._held_messages.setdefault(to, [])
         held.append((now, piece))
-        del held[:-_HELD]
-        if now - self._greeted.get(to, float("-inf")) >= _REGREET:
-            self._greeted[to] = now
+        del held[:-_MAX_HELD_MESSAGES]
+        if now - self._greeted_at.get(to, float("-inf")) >= _GREETING_RETRY_SECONDS:
+            self._greeted_at[to] = now
             self.greet(source)
 
-    def _where(self, peer: PeerId) -> Any:
-        """The socket address of a peer: where it was heard last, or one that its heartbeat names."""
+    def _socket_address(self, peer: PeerId) -> Any:
+        """Return the source address of a peer's last datagram, or else an address that it advertises."""
         source = self._sources.get(peer)
         if source is not None:
             return source
@@ -369,10 +387,10 @@ class Membership:
                 return (address.host, address.port)
         return None
 
-    def _post(self, to: PeerId, piece: bytes, source: Any) -> None:
-        self._put(self._datagrams.message(to, piece, self._nonce()), source)
+    def _seal_and_send(self, to: PeerId, piece: bytes, source: Any) -> None:
+        self._send_datagram(self._datagrams.message(to, piece, self._nonce()), source)
 
-    def _put(self, datagram: bytes, address: Any) -> None:
+    def _send_datagram(self, datagram: bytes, address: Any) -> None:
         udp = self._sockets.get(_family(address))
         if udp is not None:
             udp.send(datagram, address)
@@ -383,8 +401,8 @@ class Membership:
         nonce, self._nonces = self._nonces[:NONCE_BYTES], self._nonces[NONCE_BYTES:]
         return nonce
 
-    def _tell(self, event: Event) -> None:
-        self._stir()
+    def _notify_subscribers(self, event: Event) -> None:
+        self._note_activity()
         for subscriber in list(self._subscribers.values()):
             try:
                 subscriber(event)
@@ -398,14 +416,14 @@ def _family(address: Any) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address[0] else socket.AF_INET
 
 
-def _pieces(me: PeerId, message: Message) -> list[bytes]:
+def _encode_packets(me: PeerId, message: Message) -> list[bytes]:
     """Serialize a message, splitting `News` so that each part fits into one packet."""
     if not isinstance(message, News):
         return [write_gossip(me, message)]
     pieces: list[bytes] = []
     beats: list[tuple[Heartbeat, float]] = []
     deaths: list[Obituary] = []
-    room = _PREFERRED
+    room = _PREFERRED_MESSAGE_BYTES
 
     def close() -> None:
         if beats or deaths:
@@ -415,10 +433,10 @@ def _pieces(me: PeerId, message: Message) -> list[bytes]:
 
     def make_room(signed: bytes) -> None:
         nonlocal room
-        if len(signed) + _PART > room:
+        if len(signed) + _ENTRY_OVERHEAD_BYTES > room:
             close()
-            room = _PREFERRED
-        room -= len(signed) + _PART
+            room = _PREFERRED_MESSAGE_BYTES
+        room -= len(signed) + _ENTRY_OVERHEAD_BYTES
 
     for beat, age in message.beats:
         make_room(beat.signed)
@@ -431,13 +449,13 @@ def _pieces(me: PeerId, message: Message) -> list[bytes]:
 
 
 async def events_of(membership: Membership) -> AsyncIterator[Event]:
-    """The events of the membership from now on."""
+    """Yield the membership events that occur from now on."""
     waiting: list[Event] = []
     some = asyncio.Event()
 
     def put(event: Event) -> None:
         waiting.append(event)
-        del waiting[:-_WAITING]
+        del waiting[:-_MAX_QUEUED_EVENTS]
         some.set()
 
     unsubscribe = membership.subscribe(put)

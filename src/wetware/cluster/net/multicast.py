@@ -23,7 +23,7 @@ __all__ = ["MULTICAST", "MULTICAST_V6", "Group", "multicast_socket"]
 MULTICAST: Final = Address("228.8.8.8", 8822)
 """The IPv4 group, which is the same as the Go middleware's."""
 MULTICAST_V6: Final = Address("ff02::7777", 8822)
-"""The group for networks that have IPv6 alone; it spans one link, as the other one does."""
+"""The multicast group for IPv6-only networks. Like the IPv4 group, it is limited to the local link."""
 
 
 class Group:
@@ -63,10 +63,10 @@ class Group:
         return socket.AF_INET6 if ":" in self.address.host else socket.AF_INET
 
     def join(self) -> None:
-        """Receive the group on every network that this machine has now.
+        """Join the multicast group on all current network interfaces.
 
         Raises:
-            OSError: no network has multicast.
+            OSError: no interface supports multicast.
         """
         there = set(interfaces())
         self._joined &= there  # an interface that comes back has lost its memberships
@@ -92,10 +92,10 @@ class Group:
 
 
 def multicast_socket() -> socket.socket:
-    """A socket that receives the group on every network of this machine.
+    """Return a socket that has joined the multicast group on all network interfaces.
 
     Raises:
-        OSError: there is no multicast here.
+        OSError: no interface supports multicast.
     """
     group = Group()
     try:

@@ -50,9 +50,9 @@ __all__ = ["DEFAULT_TIMEOUT", "MAX_PER_PEER", "Peers"]
 
 DEFAULT_TIMEOUT: Final = 15.0
 MAX_PER_PEER: Final = 1024
-LATE: Final = 5.0
+REDUNDANT_CONNECTION_SECONDS: Final = 5.0
 """How long a redundant connection is kept, in seconds, in case the other node uses it."""
-LEAVE: Final = 2.0
+LEAVE_GRACE_SECONDS: Final = 2.0
 """The grace period in seconds for a leaving node to report its processes' exits."""
 
 log: Final = logging.getLogger("wetware.cluster")
@@ -95,13 +95,13 @@ class Peers:
         self._membership = membership
         self._connections: dict[PeerId, dict[Connection, int]] = {}  # values are the peer's instance ids
         self._sessions: dict[PeerId, tuple[Connection, Session]] = {}
-        self._dialled_here: weakref.WeakSet[Connection] = weakref.WeakSet()
+        self._outgoing_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
         self._dials: dict[PeerId, asyncio.Task[Session]] = {}
-        self._lost: dict[int, Callable[[PeerId, str], None]] = {}
+        self._lost_callbacks: dict[int, Callable[[PeerId, str], None]] = {}
         self._closed = False
         self.connected: Callable[[PeerId, bytes, Connection], None] = lambda *_: None
         self.admitted: Callable[[PeerId, Connection, bool], None] = lambda *_: None
-        self._unsubscribe = membership.subscribe(self._heard)
+        self._unsubscribe = membership.subscribe(self._on_membership_event)
 
     async def session(self, peer: PeerId, *, timeout: float = DEFAULT_TIMEOUT) -> Session:  # noqa: ASYNC109 - the error lists what was tried
         """Return this node's session at another node, connecting if necessary.
@@ -126,7 +126,7 @@ class Peers:
         if task is None:
             task = asyncio.get_running_loop().create_task(self._dial(peer), name=f"dial {peer}")
             self._dials[peer] = task
-            task.add_done_callback(lambda done: self._dialled(peer, done))
+            task.add_done_callback(lambda done: self._on_dial_finished(peer, done))
         try:
             async with asyncio.timeout(timeout):
                 return await asyncio.shield(task)
@@ -145,8 +145,10 @@ class Peers:
 
     async def _dial(self, peer: PeerId) -> Session:
         tried: list[str] = []
-        ways = [partial(self._over, connection) for connection in self._incoming(peer)]
-        ways += [partial(self._to, peer, address) for address in self._membership.addresses(peer)]
+        ways = [partial(self._log_in_over, connection) for connection in self._incoming(peer)]
+        ways += [
+            partial(self._dial_and_log_in, peer, address) for address in self._membership.addresses(peer)
+        ]
         denied: list[WetwareError] = []
 
         def failed(error: WetwareError) -> None:
@@ -154,7 +156,7 @@ class Peers:
             if not isinstance(error, BrokenError | WrongPeerError):
                 denied.append(error)
 
-        found = await race(ways, discard=lambda late: self._late(*late), failed=failed)
+        found = await race(ways, discard=lambda late: self._discard_late_session(*late), failed=failed)
         if found is not None:
             connection, session = found
             if not connection.is_closed:
@@ -166,7 +168,10 @@ class Peers:
         raise UnreachableError(f"cannot reach {peer}: {'; '.join(tried) or 'no known address'}")
 
     def _incoming(self, peer: PeerId) -> list[Connection]:
-        """Return any incoming connection from a node, which may be impossible to dial."""
+        """Return an existing incoming connection from a node, if any.
+
+        The node may not accept new connections.
+        """
         record = self._membership.record(peer)
         found = self._connections.get(peer, {})
         if record is None:
@@ -174,27 +179,27 @@ class Peers:
         alive = [connection for connection, instance in found.items() if instance == record.beat.server]
         return [connection for connection in alive if not connection.is_closed][:1]
 
-    async def _over(self, connection: Connection) -> tuple[Connection, Session]:
+    async def _log_in_over(self, connection: Connection) -> tuple[Connection, Session]:
         return connection, await log_in(connection, self._key)
 
-    async def _to(self, peer: PeerId, address: Address) -> tuple[Connection, Session]:
+    async def _dial_and_log_in(self, peer: PeerId, address: Address) -> tuple[Connection, Session]:
         secured = await dial(address, self._tls, self.ring, self._ns, instance=self._instance, expected=peer)
         connection = self.admit(secured)
-        self._dialled_here.add(connection)
+        self._outgoing_connections.add(connection)
         try:
             return connection, await log_in(connection, self._key)
         except BaseException:
-            self._spare(connection)
+            self._close_later_if_idle(connection)
             raise
 
-    def _late(self, connection: Connection, _session: Session) -> None:
+    def _discard_late_session(self, connection: Connection, _session: Session) -> None:
         """Discard the session of a slower attempt, and its connection if this node has dialled it."""
-        if connection in self._dialled_here:
-            self._spare(connection)
+        if connection in self._outgoing_connections:
+            self._close_later_if_idle(connection)
 
-    def _spare(self, connection: Connection) -> None:
-        """End a connection after a while, unless it is in use by then."""
-        asyncio.get_running_loop().call_later(LATE, self._drop, connection)
+    def _close_later_if_idle(self, connection: Connection) -> None:
+        """Close a connection after a delay, unless it is in use by then."""
+        asyncio.get_running_loop().call_later(REDUNDANT_CONNECTION_SECONDS, self._drop, connection)
 
     def _drop(self, connection: Connection) -> None:
         if connection.is_idle and not connection.is_closed:
@@ -203,9 +208,9 @@ class Peers:
                     connections.pop(connection, None) is not None and not connections
                 ):  # this is not reported as a loss
                     del self._connections[peer]
-            connection.kill("this connection is not needed")
+            connection.kill("closing a redundant connection")
 
-    def _dialled(self, peer: PeerId, task: asyncio.Task[Session]) -> None:
+    def _on_dial_finished(self, peer: PeerId, task: asyncio.Task[Session]) -> None:
         del self._dials[peer]
         if not task.cancelled():
             task.exception()  # waiting callers already have it; asyncio would log it as never retrieved
@@ -240,11 +245,11 @@ class Peers:
 
         The callback runs immediately, on the event loop. Returns a function that unsubscribes.
         """
-        number = max(self._lost, default=0) + 1
-        self._lost[number] = callback
+        number = max(self._lost_callbacks, default=0) + 1
+        self._lost_callbacks[number] = callback
 
         def unsubscribe() -> None:
-            self._lost.pop(number, None)
+            self._lost_callbacks.pop(number, None)
 
         return unsubscribe
 
@@ -259,16 +264,16 @@ class Peers:
             del self._connections[peer]
         if not self._closed:
             self._membership.connection_lost(peer)
-            self._tell(peer, "the connection was lost")
+            self._notify_lost(peer, "the connection was lost")
 
-    def _heard(self, event: Event) -> None:
+    def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Left) and event.why == "left":
             # The node still has to report its processes' exits, and then closes the connections itself.
             self._sessions.pop(event.peer, None)
             loop = asyncio.get_running_loop()
             for connection in self._connections.pop(event.peer, {}):
-                loop.call_later(LEAVE, connection.kill, "the node has left")
-            self._tell(event.peer, "the node has left")
+                loop.call_later(LEAVE_GRACE_SECONDS, connection.kill, "the node has left")
+            self._notify_lost(event.peer, "the node has left")
         elif isinstance(event, Left):
             why = {"dead": "the node is dead", "expired": "the node stopped sending heartbeats"}
             self.cut(event.peer, why[event.why])
@@ -283,14 +288,14 @@ class Peers:
                 connection.kill("the node was restarted")
 
     def cut(self, peer: PeerId, why: str) -> None:
-        """Cut the connections to a node."""
+        """Abort all connections to a node."""
         self._sessions.pop(peer, None)
         for connection in self._connections.pop(peer, {}):
             connection.kill(why)
-        self._tell(peer, why)
+        self._notify_lost(peer, why)
 
-    def _tell(self, peer: PeerId, why: str) -> None:
-        for callback in list(self._lost.values()):
+    def _notify_lost(self, peer: PeerId, why: str) -> None:
+        for callback in list(self._lost_callbacks.values()):
             try:
                 callback(peer, why)
             except Exception:

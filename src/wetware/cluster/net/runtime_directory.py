@@ -44,17 +44,17 @@ if TYPE_CHECKING:
 
 __all__ = ["Entry", "Registration", "RuntimeDirectory", "runtime_path"]
 
-_LARGEST_ENTRY: Final = 4096
+_MAX_ENTRY_BYTES: Final = 4096
 _MAX_ENTRIES: Final = 1024
 
 
 def runtime_path(environment: Mapping[str, str] | None = None) -> Path:
-    """The usual place of the run-time directory."""
-    return _places(environment)[0]
+    """Return the default path of the runtime directory."""
+    return _candidate_paths(environment)[0]
 
 
-def _places(environment: Mapping[str, str] | None = None) -> list[Path]:
-    """The possible places of the directory, likeliest first."""
+def _candidate_paths(environment: Mapping[str, str] | None = None) -> list[Path]:
+    """Return the candidate paths of the runtime directory, in order of preference."""
     environment = os.environ if environment is None else environment
     if environment.get("WW_RUNTIME"):
         return [Path(environment["WW_RUNTIME"])]
@@ -89,7 +89,7 @@ class Entry:
 
 
 class Registration:
-    """The file of a node's entry, which exists as long as the node lives."""
+    """A node's registration file, which exists as long as the node is running."""
 
     __slots__ = ("_content", "_file", "_path")
 
@@ -100,7 +100,7 @@ class Registration:
         self._write()
 
     def _write(self) -> None:
-        _private(self._path.parent)
+        _ensure_private(self._path.parent)
         draft = self._path.with_name(f".{self._path.name}.{secrets.token_hex(8)}")
         try:
             descriptor = os.open(draft, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
@@ -130,7 +130,7 @@ class Registration:
                 self._write()
 
     def close(self) -> None:
-        """Remove the entry, since the node ends."""
+        """Remove the entry, because the node is stopping."""
         if self._file is None:
             return
         with contextlib.suppress(OSError):
@@ -148,31 +148,31 @@ class RuntimeDirectory:
     """
 
     def __init__(self, path: Path | None = None) -> None:
-        *others, last = _places() if path is None else [path]
+        *others, last = _candidate_paths() if path is None else [path]
         self._secret: bytes | None = None
         for place in others:
             with contextlib.suppress(LocalError):
-                self.path = _usable(place)
+                self.path = _ensure_usable(place)
                 break
         else:
-            self.path = _usable(last)
-        self._nodes = _private(self.path / "nodes")
+            self.path = _ensure_usable(last)
+        self._nodes = _ensure_private(self.path / "nodes")
 
     def key(self) -> ClusterKey:
-        """The key of this user's nodes on this machine. A removed file is written again with the same key."""
+        """Return the key that this user's local nodes share. If the key file was deleted, restore it."""
         path = self.path / "runtime.key"
         if self._secret is not None and not path.exists():
-            _private(self.path)
+            _ensure_private(self.path)
             write_private(path, self._secret, replace=False)
         self._secret = load_or_create_secret(path)
         return ClusterKey(self._secret)
 
     def folder(self, name: str) -> Path:
         """Return a subfolder, creating it if necessary."""
-        return _private(self.path / name)
+        return _ensure_private(self.path / name)
 
     def register(self, entry: Entry) -> Registration:
-        """Make the entry of a node."""
+        """Write a node's entry to the directory, and return the registration that keeps it there."""
         content = {
             "peer": str(entry.peer),
             "address": str(entry.address),
@@ -196,11 +196,11 @@ class RuntimeDirectory:
         return sorted(found, key=lambda entry: entry.started, reverse=True)
 
 
-def _private(path: Path) -> Path:
+def _ensure_private(path: Path) -> Path:
     return private_directory(path, variable="WW_RUNTIME", readable=False)
 
 
-def _usable(path: Path) -> Path:
+def _ensure_usable(path: Path) -> Path:
     """Make a run-time directory, or check an existing one.
 
     Raises:
@@ -210,7 +210,7 @@ def _usable(path: Path) -> Path:
         raise LocalError(
             f"{path} is a symbolic link that belongs to another user: set WW_RUNTIME to another directory"
         )
-    return _private(path)
+    return _ensure_private(path)
 
 
 def _read(path: Path) -> Entry | None:
@@ -226,7 +226,7 @@ def _read(path: Path) -> Entry | None:
                 if path.stat().st_ino == os.fstat(file.fileno()).st_ino:
                     path.unlink()
                 return None
-            content = file.read(_LARGEST_ENTRY + 1)
+            content = file.read(_MAX_ENTRY_BYTES + 1)
     except OSError:
         return None
     try:
@@ -242,13 +242,13 @@ def _read(path: Path) -> Entry | None:
         return None
     if not math.isfinite(found.started):
         return None
-    if locked is None and not _runs(found.pid):
+    if locked is None and not _is_running(found.pid):
         path.unlink(missing_ok=True)
         return None
     return found
 
 
-def _runs(pid: int) -> bool:
+def _is_running(pid: int) -> bool:
     try:
         os.kill(pid, 0)
     except ProcessLookupError:

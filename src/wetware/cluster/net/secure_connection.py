@@ -1,4 +1,4 @@
-"""The step from a TCP connection whose pre-TLS handshake is done to a connection under TLS."""
+"""Upgrades a TCP connection to TLS after the pre-TLS handshake."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ if TYPE_CHECKING:
 __all__ = ["HANDSHAKE_TIMEOUT", "Secured", "secure"]
 
 HANDSHAKE_TIMEOUT: Final = 5.0
-"""Seconds for the TLS handshake."""
+"""The timeout for the TLS handshake, in seconds."""
 
 
 @dataclass(frozen=True, slots=True)
 class Secured:
-    """A connection under TLS that has no protocol yet.
+    """An established TLS connection that has no asyncio protocol attached yet.
 
     Attributes:
-        transport: the transport, which encrypts what is written.
-        peer: the node at the other end, and the number of its start.
-        name: the name of the connection at both ends: random bytes of the connector's hello.
+        transport: the encrypting transport.
+        peer: the remote node, and the random id of its current run.
+        name: the connection's id at both ends, which is the random challenge from the connector's hello.
     """
 
     transport: asyncio.Transport

@@ -42,7 +42,7 @@ _PROTOCOL: Final = "ww/1"
 
 
 class _CheckedObject(ssl.SSLObject):
-    """The TLS handshake of one end, which fails unless the expected peer is at the other."""
+    """An `SSLObject` whose handshake fails unless the remote end is the expected peer."""
 
     context: _Context
     peer: PeerId | None = None
@@ -70,7 +70,7 @@ class _Context(ssl.SSLContext):
 
 
 class Tls:
-    """Makes the TLS contexts of one key."""
+    """Creates the TLS contexts for one node key."""
 
     __slots__ = ("_pem", "me")
 
@@ -103,7 +103,7 @@ class Tls:
 
 
 def channel_of(connection: Connection) -> Channel:
-    """The channel of a connection: the peers at its ends, and their keys as the handshake has proved them."""
+    """Return a connection's `Channel`: the peer ids of both ends, and the hashes of their verified keys."""
     ssl_object = connection.extra("ssl_object")  # noqa: S610 - no Django here
     if not isinstance(ssl_object, _CheckedObject) or ssl_object.peer is None:
         raise InternalError("this connection has not completed a verified TLS handshake")
@@ -113,7 +113,7 @@ def channel_of(connection: Connection) -> Channel:
 
 @contextlib.contextmanager
 def _as_file(content: bytes) -> Iterator[str]:
-    """A path under which content can be read, for libraries that take only files."""
+    """Yield the path of a temporary file with this content, for libraries that accept only paths."""
     try:
         descriptor = os.memfd_create("ww", os.MFD_CLOEXEC)
         path = f"/proc/self/fd/{descriptor}"

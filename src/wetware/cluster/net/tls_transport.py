@@ -29,10 +29,10 @@ from wetware.capnp.rpc.stream_protocol import StreamProtocol
 
 __all__ = ["TlsTransport"]
 
-_AT_ONCE: Final = 256 << 10
+_READ_BUFFER_BYTES: Final = 256 << 10
 """The maximum number of bytes that are read at once, or buffered before a protocol is set."""
-_NO_ROOM: Final = memoryview(b"")
-_LAST_WORD: Final = 1.0
+_EMPTY_VIEW: Final = memoryview(b"")
+_CLOSE_TIMEOUT_SECONDS: Final = 1.0
 """The time in seconds that the peer has to close its side."""
 
 _buffers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, memoryview] = weakref.WeakKeyDictionary()
@@ -54,18 +54,18 @@ class TlsTransport:
         self._loop = loop = asyncio.get_running_loop()
         buffer = _buffers.get(loop)
         if buffer is None:
-            buffer = _buffers[loop] = memoryview(bytearray(_AT_ONCE))
+            buffer = _buffers[loop] = memoryview(bytearray(_READ_BUFFER_BYTES))
         self._buffer = buffer
         self._raw = raw
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=server)
         self._records: Any = getattr(self._tls, "_sslobj", self._tls)  # the same without a step in between
-        self._agreed: asyncio.Future[None] = loop.create_future()
+        self._handshake_done: asyncio.Future[None] = loop.create_future()
         self._protocol: asyncio.BufferedProtocol | None = None
         self._paused = False
         self._closing = False
         self._at_end = False
-        self._last: asyncio.TimerHandle | None = None
+        self._abort_timer: asyncio.TimerHandle | None = None
 
     async def handshake(self) -> None:
         """Do the TLS handshake.
@@ -76,11 +76,11 @@ class TlsTransport:
         raw = self._raw
         raw.pause_reading()  # until the protocol is this one
         raw.set_protocol(StreamProtocol(self))
-        self._shake_hands()
+        self._continue_handshake()
         raw.resume_reading()
-        await self._agreed
+        await self._handshake_done
 
-    def _shake_hands(self) -> None:
+    def _continue_handshake(self) -> None:
         error: OSError | None = None
         try:
             self._tls.do_handshake()
@@ -92,12 +92,12 @@ class TlsTransport:
         # Send the peer the TLS alert, but never let an unexpected peer complete its handshake.
         if not isinstance(error, ssl.SSLCertVerificationError):
             self._send()
-        if self._agreed.done():
+        if self._handshake_done.done():
             return
         if error is None:
-            self._agreed.set_result(None)
+            self._handshake_done.set_result(None)
         else:
-            self._agreed.set_exception(error)
+            self._handshake_done.set_exception(error)
 
     def leave(self) -> bytes:
         """Detach from the plain transport, and return the bytes read since the handshake."""
@@ -105,22 +105,22 @@ class TlsTransport:
 
     # --- asyncio.BufferedProtocol, for the plain transport
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """No effect: the connection was made before."""
+        """Do nothing: the underlying connection is already established."""
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
-        """The loop's read buffer."""
+        """Return the read buffer that all connections of the event loop share."""
         return self._buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Decrypt bytes that have come, or go on with the handshake."""
+        """Decrypt the received bytes, or continue the handshake if it is not complete."""
         if self._closing:
             return
         self._incoming.write(self._buffer[:nbytes])
         if self._protocol is not None:
             self._read()
-        elif not self._agreed.done():
-            self._shake_hands()
-        elif self._incoming.pending > _AT_ONCE:
+        elif not self._handshake_done.done():
+            self._continue_handshake()
+        elif self._incoming.pending > _READ_BUFFER_BYTES:
             self._raw.pause_reading()
 
     def eof_received(self) -> bool:
@@ -131,10 +131,12 @@ class TlsTransport:
     def connection_lost(self, exc: Exception | None) -> None:
         """Called by the plain transport when the connection is gone."""
         self._closing = True
-        if self._last is not None:
-            self._last.cancel()
-        if not self._agreed.done():
-            self._agreed.set_exception(exc or ConnectionResetError("the other end has closed the connection"))
+        if self._abort_timer is not None:
+            self._abort_timer.cancel()
+        if not self._handshake_done.done():
+            self._handshake_done.set_exception(
+                exc or ConnectionResetError("the other end has closed the connection")
+            )
         protocol, self._protocol = self._protocol, None
         if protocol is not None:
             protocol.connection_lost(exc)
@@ -172,7 +174,7 @@ class TlsTransport:
             except OSError as error:
                 self._fail(error)
                 return
-            room = _NO_ROOM  # a view would keep the protocol from resizing its buffer
+            room = _EMPTY_VIEW  # a view would keep the protocol from resizing its buffer
             if count:
                 protocol.buffer_updated(count)
             if ended:
@@ -185,7 +187,7 @@ class TlsTransport:
             self._send()  # the response to a TLS key update
 
     def _end(self) -> None:
-        """Tell the protocol that the stream has ended, once."""
+        """Report EOF to the protocol, unless it has already been reported."""
         if not self._at_end and self._protocol is not None:
             self._at_end = True
             if not self._protocol.eof_received():
@@ -201,20 +203,20 @@ class TlsTransport:
 
     # --- asyncio.Transport, as far as connections of Cap'n Proto use it
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        """`ssl_object`, or information of the plain transport."""
+        """Return the `ssl_object`, or forward any other name to the underlying transport."""
         return self._tls if name == "ssl_object" else self._raw.get_extra_info(name, default)
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        """Set the protocol, a `BufferedProtocol`.
+        """Set the protocol, which must be a `BufferedProtocol`.
 
-        Bytes that have come already are handed on in the next turn.
+        Any buffered data is delivered in the next event loop iteration.
         """
         self._protocol = cast("asyncio.BufferedProtocol", protocol)
         if self._incoming.pending or self._tls.pending():
             self._loop.call_soon(self.resume_reading)
 
     def get_protocol(self) -> asyncio.BaseProtocol | None:
-        """The protocol that the bytes are handed to."""
+        """Return the protocol that receives the decrypted data."""
         return self._protocol
 
     def is_reading(self) -> bool:
@@ -238,7 +240,7 @@ class TlsTransport:
         self._raw.set_write_buffer_limits(high, low)
 
     def get_write_buffer_size(self) -> int:
-        """The encrypted bytes that the system has not taken yet."""
+        """Return the number of encrypted bytes that are waiting to be sent."""
         return self._raw.get_write_buffer_size()
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
@@ -262,11 +264,11 @@ class TlsTransport:
             self._raw.write(self._outgoing.read())
 
     def can_write_eof(self) -> bool:
-        """Whether `write_eof` is supported: it is."""
+        """Return True: this transport supports `write_eof`."""
         return True
 
     def write_eof(self) -> None:
-        """Send the end of the stream. Bytes that still come are dropped."""
+        """Send EOF. Any data that is received afterwards is discarded."""
         if not self._closing:
             self._closing = True
             with suppress(OSError):  # `unwrap` waits for the other end's closing message, which is not needed
@@ -277,7 +279,7 @@ class TlsTransport:
                     self._raw.write_eof()
                 if self._paused:
                     self._raw.resume_reading()
-                self._last = self._loop.call_later(_LAST_WORD, self._raw.abort)
+                self._abort_timer = self._loop.call_later(_CLOSE_TIMEOUT_SECONDS, self._raw.abort)
 
     def is_closing(self) -> bool:
         """Whether the connection was closed at this end."""

@@ -18,12 +18,12 @@ if TYPE_CHECKING:
 
 __all__ = ["UdpSocket", "interfaces"]
 
-_MAX_HANDLED_PER_TURN: Final = 32
+_MAX_HANDLED_PER_ITERATION: Final = 32
 """The maximum number of datagrams handled per event loop iteration, since other work waits meanwhile."""
-_PER_TURN: Final = 1024
+_MAX_READS_PER_ITERATION: Final = 1024
 """The maximum number of datagrams read per iteration, including those that are dropped unread."""
-_BUFFER: Final = 4 << 20
-_LARGEST: Final = 65_536
+_SOCKET_BUFFER_BYTES: Final = 4 << 20
+_MAX_DATAGRAM_BYTES: Final = 65_536
 
 
 def interfaces() -> list[int]:
@@ -51,13 +51,13 @@ class UdpSocket:
         self._receive = receive
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.DatagramTransport | None = None
-        self._listens = False
+        self._is_listening = False
         self.unsent = 0
         self.behind = False
         sock.setblocking(False)
         for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
             with contextlib.suppress(OSError):
-                sock.setsockopt(socket.SOL_SOCKET, option, _BUFFER)
+                sock.setsockopt(socket.SOL_SOCKET, option, _SOCKET_BUFFER_BYTES)
 
     async def start(self) -> None:
         """Begin to receive datagrams."""
@@ -69,16 +69,16 @@ class UdpSocket:
             )
 
     def listen(self) -> None:
-        """Read datagrams as soon as they come."""
-        if not self._listens and self._transport is None:
+        """Start reading datagrams as soon as they arrive."""
+        if not self._is_listening and self._transport is None:
             self._loop.add_reader(self._sock, self.read)
-            self._listens = True
+            self._is_listening = True
 
     def rest(self) -> None:
         """Leave datagrams in the system's buffer until `read` is called."""
-        if self._listens:
+        if self._is_listening:
             self._loop.remove_reader(self._sock)
-            self._listens = False
+            self._is_listening = False
 
     def read(self) -> None:
         """Read the waiting datagrams, up to a bound."""
@@ -86,20 +86,20 @@ class UdpSocket:
             return
         looked_at = 0
         self.behind = True
-        for _ in range(_PER_TURN):
+        for _ in range(_MAX_READS_PER_ITERATION):
             try:
-                datagram, address = self._sock.recvfrom(_LARGEST)
+                datagram, address = self._sock.recvfrom(_MAX_DATAGRAM_BYTES)
             except (BlockingIOError, InterruptedError):
                 self.behind = False
                 return
             except OSError:
                 continue  # an ICMP error for an earlier datagram
             looked_at += self._receive(datagram, address)
-            if looked_at >= _MAX_HANDLED_PER_TURN:
+            if looked_at >= _MAX_HANDLED_PER_ITERATION:
                 return
 
     def send(self, datagram: bytes, address: Any) -> None:
-        """Send a datagram, which may get lost here or on its way."""
+        """Send a datagram. Errors are not raised, and delivery is not guaranteed."""
         if self._transport is not None:
             self._transport.sendto(datagram, address)
             return

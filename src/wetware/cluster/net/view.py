@@ -43,9 +43,9 @@ MAX_CONSTRAINTS: Final = 16
 
 
 class ViewServer(View_Server):
-    """A node's routing table, or one state of it."""
+    """Serves a node's live routing table, or a snapshot of it."""
 
-    __slots__ = ("_reversed", "_take")
+    __slots__ = ("_get_snapshot", "_reversed")
 
     def __init__(self, take: Callable[[], Snapshot], *, reverse: bool = False) -> None:
         """Serve a table.
@@ -54,14 +54,16 @@ class ViewServer(View_Server):
             take: gives the state that a call is to see, such as `Table.snapshot`.
             reverse: whether in descending order.
         """
-        self._take = take
+        self._get_snapshot = take
         self._reversed = reverse
 
     async def lookup(
         self, *, selector: View_Selector, constraints: Iterable[View_Constraint], context: Any
     ) -> Any:
-        """The first record that a query selects."""
-        found = first(self._take(), _selector(selector), _constraints(constraints), reverse=self._reversed)
+        """Return the first record that a query selects."""
+        found = first(
+            self._get_snapshot(), _selector(selector), _constraints(constraints), reverse=self._reversed
+        )
         return {"result": {"nothing": True} if found is None else {"just": record_fields(found)}}
 
     async def iter(
@@ -75,23 +77,25 @@ class ViewServer(View_Server):
         """Stream the selected records to a handler, and return once it has received them all."""
         if not handler:
             raise LocalError("iter requires a handler to receive the records")
-        records = query(self._take(), _selector(selector), _constraints(constraints), reverse=self._reversed)
+        records = query(
+            self._get_snapshot(), _selector(selector), _constraints(constraints), reverse=self._reversed
+        )
         for record in records:
             await handler.recv(record=record_fields(record))
         await drained(handler)
 
     async def reverse(self, *, context: Any) -> Any:
         """Return this view in the opposite order."""
-        return {"view": ViewServer(self._take, reverse=not self._reversed)}
+        return {"view": ViewServer(self._get_snapshot, reverse=not self._reversed)}
 
     async def snapshot(self, *, context: Any) -> Any:
         """Return an immutable view of the table's current state."""
-        state = self._take()
+        state = self._get_snapshot()
         return {"view": ViewServer(lambda: state, reverse=self._reversed)}
 
 
 class NoView(View_Server):
-    """A view that was not granted: it answers every call, and shows nothing."""
+    """A placeholder for a view that was not granted. Every call fails with an explanatory error."""
 
     async def lookup(self, *, context: Any, **_query: Any) -> Any:
         raise _not_granted()
@@ -111,7 +115,7 @@ def _not_granted() -> FailedError:
 
 
 def record_fields(record: Record) -> Any:
-    """The fields of a `cluster.capnp:View.Record`."""
+    """Convert a routing table record to the fields of a `cluster.capnp:View.Record`."""
     beat = record.beat
     return {
         "peer": beat.peer.text,

@@ -94,9 +94,10 @@ class _Pair(Generic[T]):
 
 
 class Pairs(Generic[P, T]):
-    """The pairs that this node coordinates, and that are linked or have pending requests.
+    """The state of the process pairs whose links this node coordinates.
 
-    Pairs and tokens can be any hashable values. A token identifies one request.
+    A pair is tracked while it is linked or has pending requests. Pairs and tokens can be any hashable values.
+    A token identifies one request.
     """
 
     def __init__(self) -> None:
@@ -130,7 +131,7 @@ class Pairs(Generic[P, T]):
         return [*out, Answer(token), *self._next(pair, state)]
 
     def refused(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
-        """Handle a step that either node refused, and that changed nothing on the other node."""
+        """Handle a link or unlink step that one of the nodes refused. The other node's state is unchanged."""
         state, token, linked = self._finish_step(pair)
         out: list[Instruction[P, T]] = [Undo(pair)] if linked else []
         return [*out, Answer(token, error), *self._next(pair, state)]

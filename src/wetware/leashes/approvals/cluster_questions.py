@@ -1,9 +1,9 @@
-"""Collects the approval requests of all nodes of a cluster, for an account that logs in at one of them.
+"""Collects the approval requests from all nodes of a cluster, for an account that is logged in at one node.
 
 Invariants:
-
-1. The node that holds a request decides, by its own policy, which account it addresses. Requests of durable
-   functions are in the key-value store, so the node at which the account logs in decides for those.
+1. The node that holds a request uses its own policy to decide which account the request is addressed to.
+   Requests of durable functions are in the key-value store, so the node at which the account logs in makes
+   that decision for them.
 2. Only a direct login grants this capability. A session for an account that another node introduces lacks it,
    because programs can request such sessions and must not approve their own calls.
 """
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from wetware.errors import ClosedError
 from wetware.leashes.approvals.local import questions_here
 from wetware.leashes.approvals.server import QuestionsServer, RemoteQuestions
-from wetware.leashes.approvals.sources import AskedOf, Several
+from wetware.leashes.approvals.sources import AddresseeFilter, Several
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -54,14 +54,16 @@ class ClusterQuestions:
         return QuestionsServer(self._local_requests(account))
 
     def _local_requests(self, account: PeerId) -> Source:
-        return AskedOf(questions_here(), partial(self._policy.is_called, account))
+        return AddresseeFilter(questions_here(), partial(self._policy.is_called, account))
 
     def everywhere(self, account: PeerId) -> QuestionsServer:
         """Return the requests on all nodes that are addressed to an account."""
         own = self._local_requests(account)
         durable: dict[str, Source] = {}
         if self._functions is not None:
-            durable["functions"] = AskedOf(self._functions(account), partial(self._policy.is_called, account))
+            durable["functions"] = AddresseeFilter(
+                self._functions(account), partial(self._policy.is_called, account)
+            )
         known: dict[PeerId, Source] = {}
 
         def sources() -> dict[str, Source]:

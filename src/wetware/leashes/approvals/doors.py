@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection
     from wetware.schema.questions_capnp import Questions
 
-__all__ = ["Door", "Doors", "new_door"]
+__all__ = ["Door", "Doors", "new_control_socket"]
 
 MAX_PROGRAMS: Final = 256
 """The maximum number of programs to connect to."""
@@ -46,7 +46,7 @@ def _folder() -> Iterator[tuple[Path, str]]:
 
 
 @contextlib.contextmanager
-def new_door() -> Iterator[str]:
+def new_control_socket() -> Iterator[str]:
     """Yield the address for a new control socket of this program, and remove the socket on exit."""
     with _folder() as (folder, short):
         name = f"{os.getpid()}-{secrets.token_hex(4)}.sock"
@@ -68,10 +68,10 @@ class Door:
         self.connection = connection
         program = connection.bootstrap(Program)
         self.leashes = program.leashes().leashes
-        self.questions = RemoteQuestions(partial(_resolved, program.questions().questions))
+        self.questions = RemoteQuestions(partial(_as_awaitable, program.questions().questions))
 
 
-async def _resolved(capability: Questions) -> Questions:
+async def _as_awaitable(capability: Questions) -> Questions:
     return capability
 
 

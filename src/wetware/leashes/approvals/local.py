@@ -25,16 +25,16 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.approvals.doors import new_door
+from wetware.leashes.approvals.doors import new_control_socket
 from wetware.leashes.approvals.open_questions import OpenQuestions
 from wetware.leashes.approvals.server import QuestionsServer
-from wetware.leashes.approvals.sources import AskedOf
+from wetware.leashes.approvals.sources import AddresseeFilter
 from wetware.leashes.shown import LeashesServer
 from wetware.schema.program_capnp import Program_Server
 
 if TYPE_CHECKING:
     from wetware.leashes.approvals.question import Question
-    from wetware.leashes.shown import Shown
+    from wetware.leashes.shown import VisibleLeash
 
 __all__ = ["program_name", "questions_here", "show"]
 
@@ -46,12 +46,12 @@ class _ControlServer(Program_Server):
 
     def __init__(self) -> None:
         self.open_questions = OpenQuestions(opened=self._on_new_request)
-        self.shown: list[Shown] = []
+        self.shown: list[VisibleLeash] = []
         self._serve_task: asyncio.Task[None] | None = None
 
     async def questions(self, *, context: Any) -> Any:
         """Return the requests that are addressed to the user."""
-        return {"questions": QuestionsServer(AskedOf(self.open_questions, _is_current_user))}
+        return {"questions": QuestionsServer(AddresseeFilter(self.open_questions, _is_current_user))}
 
     async def leashes(self, *, context: Any) -> Any:
         """Return the leashes that the user can revoke."""
@@ -75,7 +75,7 @@ class _ControlServer(Program_Server):
         try:
             while await self._has_content():  # a request may have arrived while the socket was closing
                 async with Vat(self) as vat:
-                    with new_door() as path:
+                    with new_control_socket() as path:
                         await vat.listen_unix(path)
                         while await self._has_content():
                             await self.open_questions.changed()
@@ -100,7 +100,7 @@ def questions_here() -> OpenQuestions:
     return _control_server().open_questions
 
 
-def show(leash: Shown) -> None:
+def show(leash: VisibleLeash) -> None:
     """Make a leash visible to the user until this program exits."""
     here = _control_server()
     here.shown.append(leash)

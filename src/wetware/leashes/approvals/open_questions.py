@@ -31,7 +31,7 @@ MAX_PER_ACCOUNT: Final = 256
 RETENTION_SECONDS: Final = 3600.0
 
 
-class _Pending:
+class _PendingApproval:
     """A pending request, and the caller that waits for its answer."""
 
     __slots__ = ("answer", "asker", "given_up", "question", "same", "waiter")
@@ -59,7 +59,7 @@ class OpenQuestions:
         self.silent: Sequence[str] = ()
         self._clock = clock
         self._opened = opened
-        self._open: dict[str, _Pending] = {}
+        self._open: dict[str, _PendingApproval] = {}
         self._watchers: list[asyncio.Future[None]] = []
 
     # --- asking ---
@@ -103,7 +103,7 @@ class OpenQuestions:
         if found is None:
             self._ensure_capacity(asker, to)
             question = Question(secrets.token_hex(4), to, by, what, arguments, dict(named or {}), time.time())
-            found = self._open[question.id] = _Pending(question, asker, same)
+            found = self._open[question.id] = _PendingApproval(question, asker, same)
             self._notify_watchers()
             if self._opened is not None:
                 self._opened(question)

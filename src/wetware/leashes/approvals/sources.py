@@ -19,13 +19,13 @@ if TYPE_CHECKING:
 
     from wetware.leashes.approvals.question import Question, Source
 
-__all__ = ["AskedOf", "Several"]
+__all__ = ["AddresseeFilter", "Several"]
 
 LIST_TIMEOUT_SECONDS: Final = 5.0
 """How long a source may take to list its requests."""
 
 
-class AskedOf:
+class AddresseeFilter:
     """A `Source` with only the requests that are addressed to one account.
 
     Args:

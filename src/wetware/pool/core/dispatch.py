@@ -9,7 +9,7 @@ Invariants:
 
 1. Runs start in submission order, as soon as a node has capacity. A retried run keeps its place ahead of
    later submissions (test_runs_are_dispatched_in_fifo_order).
-2. A node has capacity for `PER_PROCESSOR` runs per CPU. A node that refused a run gets no other until one of
+2. A node has capacity for `RUNS_PER_CPU` runs per CPU. A node that refused a run gets no other until one of
    its runs ends or `FULL_NODE_SECONDS` seconds pass (test_full_node_is_retried_when_it_has_capacity).
 3. A run is started at most `tries` times. An attempt that certainly never started on a lost node does not
    count (test_only_possibly_started_runs_count_as_attempts).
@@ -38,9 +38,9 @@ if TYPE_CHECKING:
 
 __all__ = ["NO_NODE_SECONDS", "Begin", "Dispatch", "GiveUp", "Run"]
 
-PER_PROCESSOR: Final = 2
+RUNS_PER_CPU: Final = 2
 """Concurrent runs per CPU: one computes while the other is being transferred."""
-PROCESSORS: Final = 2
+DEFAULT_CPU_COUNT: Final = 2
 """The CPU count assumed for a node that does not publish its own."""
 FULL_NODE_SECONDS: Final = 1.0
 LOST_NODE_SECONDS: Final = 6.0
@@ -81,7 +81,7 @@ class GiveUp:
     why: Literal["lost", "turned away", "nowhere"]
 
 
-Order = Begin | GiveUp
+Instruction = Begin | GiveUp
 
 
 class Dispatch:
@@ -92,15 +92,15 @@ class Dispatch:
     """
 
     def __init__(self, each: int | None = None) -> None:
-        self._each = each
+        self._per_node_concurrency = each
         self._count = 0
         self._waiting: dict[Run, None] = {}
         self._order: list[tuple[int, Run]] = []  # a heap; may contain runs that are no longer queued
         self._nodes: dict[str, Candidate] = {}
         self._running: Counter[str] = Counter()
-        self._closed: dict[str, float] = {}
+        self._full_until: dict[str, float] = {}
         self._lost: dict[str, tuple[int, float]] = {}
-        self._fitted: float | None = None  # when a matching node was last seen
+        self._last_match_time: float | None = None  # when a matching node was last seen
 
     @property
     def idle(self) -> bool:
@@ -114,7 +114,7 @@ class Dispatch:
 
     @property
     def running(self) -> int:
-        """The number of runs that are on nodes."""
+        """The number of runs that are currently assigned to nodes."""
         return self._running.total()
 
     def places(self) -> dict[Run, int]:
@@ -122,38 +122,38 @@ class Dispatch:
         return {run: place for place, run in enumerate(sorted(self._waiting, key=_number), 1)}
 
     # --- what happens
-    def ask(self, run: Run, now: float) -> list[Order]:
+    def ask(self, run: Run, now: float) -> list[Instruction]:
         """Submit a new run."""
         self._count += 1
         run.number = self._count
-        return self._wait(run, now)
+        return self._enqueue(run, now)
 
-    def seen(self, nodes: Sequence[Candidate], now: float) -> list[Order]:
+    def seen(self, nodes: Sequence[Candidate], now: float) -> list[Instruction]:
         """Update the list of matching nodes. Call this about once a second while not `idle`."""
         self._nodes = {node.peer: node for node in nodes}
-        self._closed = {peer: until for peer, until in self._closed.items() if until > now}
+        self._full_until = {peer: until for peer, until in self._full_until.items() if until > now}
         self._lost = {
             peer: (server, until)
             for peer, (server, until) in self._lost.items()
             if until > now and (peer not in self._nodes or self._nodes[peer].server == server)
         }
-        hopeless = self._fitted is None or now - self._fitted > NO_NODE_SECONDS
+        hopeless = self._last_match_time is None or now - self._last_match_time > NO_NODE_SECONDS
         if nodes:
-            self._fitted = now
+            self._last_match_time = now
         elif hopeless:
             given_up, self._waiting = list(self._waiting), {}
             return [GiveUp(run, "nowhere") for run in given_up]
-        return self._begin(now)
+        return self._start_queued_runs(now)
 
-    def ended(self, run: Run, now: float) -> list[Order]:
+    def ended(self, run: Run, now: float) -> list[Instruction]:
         """Report that a run has finished or was cancelled."""
         self._waiting.pop(run, None)
         if run.peer is not None:
-            self._closed.pop(run.peer, None)
-            self._leave(run)
-        return self._begin(now)
+            self._full_until.pop(run.peer, None)
+            self._unassign(run)
+        return self._start_queued_runs(now)
 
-    def lost(self, run: Run, now: float, *, begun: bool) -> list[Order]:
+    def lost(self, run: Run, now: float, *, begun: bool) -> list[Instruction]:
         """Report that a run's node was lost.
 
         Args:
@@ -161,47 +161,49 @@ class Dispatch:
             now: the time in seconds.
             begun: whether the run may have started on that node.
         """
-        peer = self._leave(run)
+        peer = self._unassign(run)
         # otherwise it has already restarted
         if peer in self._nodes and self._nodes[peer].server == run.server:
             self._lost[peer] = (run.server, now + LOST_NODE_SECONDS)
         if not begun:
-            return self._turn_away(run, now)
+            return self._count_rejection(run, now)
         run.tries -= 1
-        return self._wait(run, now) if run.tries > 0 else [GiveUp(run, "lost"), *self._begin(now)]
+        return (
+            self._enqueue(run, now) if run.tries > 0 else [GiveUp(run, "lost"), *self._start_queued_runs(now)]
+        )
 
-    def refused(self, run: Run, now: float) -> list[Order]:
+    def refused(self, run: Run, now: float) -> list[Instruction]:
         """Report that a node refused a run for lack of capacity."""
-        peer = self._leave(run)
-        self._closed[peer] = now + FULL_NODE_SECONDS
+        peer = self._unassign(run)
+        self._full_until[peer] = now + FULL_NODE_SECONDS
         if self._running[peer]:  # there will be capacity once those runs finish
-            return self._wait(run, now)
-        return self._turn_away(run, now)
+            return self._enqueue(run, now)
+        return self._count_rejection(run, now)
 
     # --- what follows
-    def _wait(self, run: Run, now: float) -> list[Order]:
+    def _enqueue(self, run: Run, now: float) -> list[Instruction]:
         self._waiting[run] = None
         heapq.heappush(self._order, (run.number, run))
-        return self._begin(now)
+        return self._start_queued_runs(now)
 
-    def _turn_away(self, run: Run, now: float) -> list[Order]:
+    def _count_rejection(self, run: Run, now: float) -> list[Instruction]:
         if not run.turns or now - run.turned >= 1.0:
             run.turns, run.turned = run.turns + 1, now
         return (
-            self._wait(run, now)
+            self._enqueue(run, now)
             if run.turns <= MAX_REJECTIONS
-            else [GiveUp(run, "turned away"), *self._begin(now)]
+            else [GiveUp(run, "turned away"), *self._start_queued_runs(now)]
         )
 
-    def _leave(self, run: Run) -> str:
+    def _unassign(self, run: Run) -> str:
         peer, run.peer = run.peer, None
         assert peer is not None, "it was on a node"
         self._running[peer] -= 1
         return peer
 
-    def _begin(self, now: float) -> list[Order]:
-        orders: list[Order] = []
-        while self._waiting and (free := self._free(now)):
+    def _start_queued_runs(self, now: float) -> list[Instruction]:
+        orders: list[Instruction] = []
+        while self._waiting and (free := self._nodes_with_capacity(now)):
             _, run = heapq.heappop(self._order)
             if run not in self._waiting:
                 continue
@@ -213,13 +215,13 @@ class Dispatch:
             orders.append(Begin(run, run.peer))
         return orders
 
-    def _free(self, now: float) -> list[Candidate]:
+    def _nodes_with_capacity(self, now: float) -> list[Candidate]:
         """Return the nodes that have capacity."""
         return [
             node
             for peer, node in self._nodes.items()
-            if self._running[peer] < (self._each or PER_PROCESSOR * _processors(node))
-            and self._closed.get(peer, now) <= now
+            if self._running[peer] < (self._per_node_concurrency or RUNS_PER_CPU * _processors(node))
+            and self._full_until.get(peer, now) <= now
             and self._lost.get(peer, (0, now))[1] <= now
         ]
 
@@ -229,4 +231,4 @@ def _number(run: Run) -> int:
 
 
 def _processors(node: Candidate) -> int:
-    return node.processors or PROCESSORS
+    return node.processors or DEFAULT_CPU_COUNT

@@ -93,7 +93,7 @@ class Blobs:
             except ImportError:  # guests cannot hash, so the node does it
                 path = Path(content)
                 name = path.name if name is None else name
-                cid = await self._upload(_files_of(path))
+                cid = await self._upload(_chunks_by_path(path))
             else:
                 blob = await asyncio.to_thread(scan, content)
                 await self.send(blob, pin=pin, name=blob.name if name is None else name, told=told)
@@ -103,7 +103,7 @@ class Blobs:
         return cid
 
     async def _upload(self, files: Mapping[str, Iterable[bytes]]) -> BlobCid:
-        """Stream files to the node, which builds a blob from them. Return its CID."""
+        """Stream files to the node, which builds a blob from them. Return the blob's CID."""
         upload = (await self.capability.upload()).upload
         for path, parts in files.items():
             if path:
@@ -120,7 +120,7 @@ class Blobs:
         name: str = "",
         told: Callable[[int, int], None] | None = None,
     ) -> None:
-        """Like `put`, for a blob that has already been hashed."""
+        """Upload a blob that has already been hashed. The options are the same as for `put`."""
         from wetware.services.blobs.local_source import LocalSource
 
         await self.capability.fetch(
@@ -146,7 +146,7 @@ class Blobs:
             LimitError: the node has no space for the blob.
         """
         progress = None if told is None else TellProgress(told)
-        await self.capability.fetch(cid=_cid(cid).binary, progress=progress, pin=pin, name=name)
+        await self.capability.fetch(cid=_as_blob_cid(cid).binary, progress=progress, pin=pin, name=name)
 
     # --- reading ---
     async def read(
@@ -168,8 +168,11 @@ class Blobs:
     async def stream(
         self, cid: BlobCid | str, path: str = "", *, offset: int = 0, size: int | None = None
     ) -> AsyncGenerator[bytes, None]:
-        """Like `read`, but yield chunks, for files that are too large for memory."""
-        name = _cid(cid).binary
+        """Read a file of a blob in chunks.
+
+        Use this instead of `read` for files that are too large for memory.
+        """
+        name = _as_blob_cid(cid).binary
         end = None if size is None else offset + size
         in_flight: list[Any] = []
         try:
@@ -218,20 +221,25 @@ class Blobs:
                 "guests cannot save blobs: read the blob instead, or have it mounted as a directory"
             ) from None
 
-        name, path = _cid(cid), Path(target)
+        name, path = _as_blob_cid(cid), Path(target)
         manifest = await received_manifest(self.capability, name)
         copy = await asyncio.to_thread(BlobCopy, name, manifest, path)
         transfer = Transfer(name, copy, told=told)
-        transfer.sought = True
+        transfer.search_finished = True
         transfer.offer(Holder("the node", self.capability))
         if not await transfer.run():
-            raise WetwareError(f"the blob {name} cannot be copied: " + "; ".join(transfer.story().values()))
+            raise WetwareError(
+                f"the blob {name} cannot be copied: " + "; ".join(transfer.drop_reasons().values())
+            )
         await asyncio.to_thread(copy.finish)
         return path
 
     async def directory(self, cid: BlobCid | str) -> Volume:
-        """Return the blob as a read-only volume, to pass in `dirs` on that node. Raises like `fetch`."""
-        return (await self.capability.directory(cid=_cid(cid).binary)).volume
+        """Return the blob as a read-only volume, which a spawn on the same node can mount through `dirs`.
+
+        Raises the same errors as `fetch`.
+        """
+        return (await self.capability.directory(cid=_as_blob_cid(cid).binary)).volume
 
     # --- listing and retention ---
     async def list(self) -> list[Blob]:
@@ -247,15 +255,15 @@ class Blobs:
 
     async def pin(self, cid: BlobCid | str, name: str = "") -> None:
         """Protect a blob from eviction. Raises `RemoteError` if the node does not have it."""
-        await self.capability.pin(cid=_cid(cid).binary, name=name)
+        await self.capability.pin(cid=_as_blob_cid(cid).binary, name=name)
 
     async def unpin(self, cid: BlobCid | str) -> bool:
         """Let the node evict a blob when it needs space. Return whether the blob was pinned."""
-        return (await self.capability.unpin(cid=_cid(cid).binary)).unpinned
+        return (await self.capability.unpin(cid=_as_blob_cid(cid).binary)).unpinned
 
     async def remove(self, cid: BlobCid | str) -> bool:
         """Remove a blob, and return whether the node had it. Raises `RemoteError` if a program uses it."""
-        return (await self.capability.remove(cid=_cid(cid).binary)).removed
+        return (await self.capability.remove(cid=_as_blob_cid(cid).binary)).removed
 
     # --- restricted handles ---
     async def read_only(self) -> Blobs:
@@ -264,7 +272,7 @@ class Blobs:
 
     async def only(self, cid: BlobCid | str) -> Blobs:
         """Return a read-only handle for one blob."""
-        return Blobs((await self.capability.only(cid=_cid(cid).binary)).blobs)
+        return Blobs((await self.capability.only(cid=_as_blob_cid(cid).binary)).blobs)
 
 
 class TellProgress(Progress_Server):
@@ -283,7 +291,7 @@ def _chunks_of(content: bytes) -> Iterator[bytes]:
     return (content[at : at + MAX_READ_BYTES] for at in range(0, len(content), MAX_READ_BYTES))
 
 
-def _files_of(path: Path) -> dict[str, Iterator[bytes]]:
+def _chunks_by_path(path: Path) -> dict[str, Iterator[bytes]]:
     """Return the chunks of a file, or of each file in a directory, by relative path."""
 
     def parts(file: Path) -> Iterator[bytes]:
@@ -296,5 +304,5 @@ def _files_of(path: Path) -> dict[str, Iterator[bytes]]:
     return {str(file.relative_to(path)): parts(file) for file in sorted(path.rglob("*")) if file.is_file()}
 
 
-def _cid(cid: BlobCid | str) -> BlobCid:
+def _as_blob_cid(cid: BlobCid | str) -> BlobCid:
     return BlobCid.parse(cid) if isinstance(cid, str) else cid

@@ -53,8 +53,8 @@ class BlobCopy:
             raise LocalError(f"{target} already exists: choose another path, or remove it")
         if not target.parent.is_dir():
             raise LocalError(f"{target.parent} is not a directory: create it, or choose another path")
-        self._draft = target.with_name(f".{target.name}.{cid.hex[:16]}")
-        self._draft.mkdir(mode=0o700, exist_ok=True)
+        self._staging_dir = target.with_name(f".{target.name}.{cid.hex[:16]}")
+        self._staging_dir.mkdir(mode=0o700, exist_ok=True)
         for number, entry in enumerate(manifest.entries):
             if os.altsep and os.sep in entry.path:  # an ordinary character in the blob, but a separator here
                 raise LocalError(f"this system does not allow the file name {entry.path[:60]!r}")
@@ -64,7 +64,7 @@ class BlobCopy:
                 self._create_or_verify(path, number)
 
     def _path(self, number: int) -> Path:
-        return self._draft / "blob" / self.manifest.entries[number].path
+        return self._staging_dir / "blob" / self.manifest.entries[number].path
 
     def _create_or_verify(self, path: Path, number: int) -> None:
         """Create a file at its full size, or verify the pieces left by an interrupted download."""
@@ -98,9 +98,9 @@ class BlobCopy:
             if entry.executable:
                 path = self._path(number)
                 path.chmod(path.stat().st_mode | 0o111 & (path.stat().st_mode >> 2))
-        made = self._draft / "blob"
+        made = self._staging_dir / "blob"
         if os.path.lexists(self._target):
             raise LocalError(f"{self._target} was created during the download; the copy is at {made}")
         made.rename(self._target)
         with contextlib.suppress(OSError):
-            shutil.rmtree(self._draft)
+            shutil.rmtree(self._staging_dir)

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.base.uninterrupted import uninterrupted
 from wetware.errors import ClosedError, WetwareError
-from wetware.services.blobs.core.access import NODE, Access, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.incoming import BusyError, Incoming, WrongPieceError
@@ -46,7 +46,7 @@ MAX_CONCURRENT_QUERIES: Final = 16
 QUERY_TIMEOUT_SECONDS: Final = 15.0
 """The time that a node has to report which pieces it has."""
 POLL_INTERVAL_SECONDS: Final = 0.5
-"""How often to check other nodes for new pieces, or another local process that is fetching the blob."""
+"""How often to poll other nodes for new pieces, or a local process that fetches the same blob."""
 MAX_HOLDERS_IN_ERROR: Final = 8
 """The maximum number of holders that an error message lists."""
 
@@ -86,7 +86,7 @@ class BlobFetcher:
         slots: asyncio.Semaphore | None = None,
         pin: Callable[[BlobCid], None] | None = None,
         private: bool = False,
-        viewer: Viewer = NODE,
+        viewer: Viewer = NODE_VIEWER,
     ) -> None:
         """Fetch a blob into the store, unless it is already there.
 
@@ -119,9 +119,9 @@ class BlobFetcher:
             return
 
     def has(self, cid: BlobCid, viewer: Viewer, *, claim: bool = False) -> bool:
-        """Return True if a blob is here and not hidden from the viewer. With `claim`, add a hold for it.
+        """Return True if this node stores the blob and the viewer may fetch it.
 
-        Blocks on disk I/O.
+        With `claim`, also give the viewer a hold on the blob. Blocks on disk I/O.
         """
         manifest = self.store.manifest(cid)
         if manifest is None or not viewer.account:
@@ -144,7 +144,7 @@ class BlobFetcher:
                 async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                     answer = await (await holder.source()).held(cid=cid.binary)
                 if answer.all:
-                    found.append(viewer.can_read(_access_in(answer)))
+                    found.append(viewer.can_read(_parse_access(answer)))
 
         if not any(found) and self.peers is not None:
             await ask_nodes(self.peers, ask)
@@ -210,17 +210,17 @@ class _Fetch:
         self._slots = slots
         self._holders: dict[Holder, bytes | None] = {}  # holder -> bitmap of its pieces, or None for all
         self._failures: dict[str, str] = {}  # holder name -> why it failed
-        self._news = asyncio.Event()
-        self._sought = False
+        self._holders_changed = asyncio.Event()
+        self._search_finished = False
         self._transfer: Transfer | None = None
         self.task = asyncio.get_running_loop().create_task(self._run(), name=f"fetch {cid}")
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
-        """Add a holder or update its pieces, given as a bitmap, or as None if it has all of them."""
+        """Add a holder, or update the bitmap of the pieces that it has. None means that it has all pieces."""
         self._holders[holder] = pieces
         if self._transfer is not None:
             self._transfer.offer(holder, pieces)
-        self._news.set()
+        self._holders_changed.set()
 
     async def _run(self) -> None:
         async with self._slots:
@@ -263,11 +263,11 @@ class _Fetch:
 
     async def _receive(self, incoming: Incoming) -> None:
         transfer = self._transfer = Transfer(self.cid, incoming, told=self._report_progress)
-        transfer.sought = self._sought
+        transfer.search_finished = self._search_finished
         for holder, pieces in self._holders.items():
             transfer.offer(holder, pieces)
         if not await transfer.run():
-            self._failures |= transfer.story()
+            self._failures |= transfer.drop_reasons()
             raise self._not_found_error()
 
     def _report_progress(self, done: int, total: int) -> None:
@@ -276,20 +276,20 @@ class _Fetch:
 
     # --- finding holders ---
     async def _find_holders(self) -> None:
-        """Query the cluster's nodes for their pieces, and keep polling those that have only some."""
+        """Ask the cluster's nodes which pieces they have, and keep polling nodes with partial copies."""
         if self._fetcher.peers is not None:
-            await ask_nodes(self._fetcher.peers, self._ask_held)
-        self._sought = True
-        self._news.set()
+            await ask_nodes(self._fetcher.peers, self._query_pieces)
+        self._search_finished = True
+        self._holders_changed.set()
         while True:
             if self._transfer is not None:
-                self._transfer.sought = True
+                self._transfer.search_finished = True
                 self._transfer.news.set()  # let the transfer duplicate requests to slow holders
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
             for holder in [holder for holder, pieces in self._holders.items() if pieces is not None]:
-                await self._ask_held(holder)
+                await self._query_pieces(holder)
 
-    async def _ask_held(self, holder: Holder) -> None:
+    async def _query_pieces(self, holder: Holder) -> None:
         try:
             async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                 answer = await (await holder.source()).held(cid=self.cid.binary)
@@ -298,7 +298,7 @@ class _Fetch:
         except WetwareError as error:
             self._failures[holder.name] = f"could not be asked ({error})"
         else:
-            access = _access_in(answer)
+            access = _parse_access(answer)
             if (answer.all or len(answer.pieces)) and self._viewer.can_fetch(access):
                 if access.private and self._viewer.account:  # the copy must be as private as the original
                     self._viewer = self._viewer._replace(private=True)
@@ -310,8 +310,8 @@ class _Fetch:
         """Return the manifest from the first holder that sends a valid one."""
         asked: set[Holder] = set()
         while True:
-            self._news.clear()
-            sought = self._sought
+            self._holders_changed.clear()
+            sought = self._search_finished
             for holder in [holder for holder in self._holders if holder not in asked]:
                 asked.add(holder)
                 try:
@@ -324,7 +324,7 @@ class _Fetch:
                 del self._holders[holder]
             if sought and asked.issuperset(self._holders):
                 raise self._not_found_error()
-            await self._news.wait()
+            await self._holders_changed.wait()
 
     def _not_found_error(self) -> NoBlobError:
         told = [f"{name} {why}" for name, why in self._failures.items()]
@@ -333,7 +333,7 @@ class _Fetch:
         return NoBlobError(f"the blob {self.cid} is not here, and no holder supplied it: {asked}{more}")
 
 
-def _access_in(answer: Any) -> Access:
+def _parse_access(answer: Any) -> Access:
     """Read a blob's access rights from a node's response to `held`."""
     if answer.owner:
         return Access(frozenset((answer.owner,)), private=True, session=True)

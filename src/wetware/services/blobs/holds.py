@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = ["NAMED", "HoldFiles"]
 
 NAMED: Final = "named by the store"
-"""The name that listings show for a blob that the key-value store names (`kv/named_blobs.py`)."""
+"""The name that listings show for a blob that the key-value store refers to (`kv/named_blobs.py`)."""
 _SESSION_NAME: Final = "sessions"
 _FOLDERS: Final = ("pins", "cached")
 _PRECEDENCE: Final = ("session", "pin", "named", "cached")
@@ -42,8 +42,11 @@ class HoldFiles:
         return [hold for folder in self._folders for hold in _read(folder / digest)]
 
     def all(self) -> Mapping[str, Sequence[Hold]]:
-        """Return the holds on all blobs by digest. They are read again if another process changed any."""
-        if (changed := self._changed()) != self._indexed_at:
+        """Return the holds on all blobs, by digest.
+
+        The cache is reloaded if another process has changed a hold.
+        """
+        if (changed := self._folder_mtimes()) != self._indexed_at:
             names = {name for folder in self._folders for name in os.listdir(folder)}  # noqa: PTH208 - many
             self._index = {name: self.of(name) for name in names if not name.startswith(".")}
             self._indexed_at = changed
@@ -51,7 +54,7 @@ class HoldFiles:
 
     def write(self, digest: str, holds: Sequence[Hold], size: int = 0) -> None:
         """Replace the holds on a blob of `size` bytes."""
-        current = self._changed() == self._indexed_at
+        current = self._folder_mtimes() == self._indexed_at
         holds = sorted(holds, key=lambda hold: _PRECEDENCE.index(hold.kind))
         kept = [hold for hold in holds if hold.kind != "cached"]
         parts = list(zip(self._folders, (kept, holds[len(kept) :]), strict=True))
@@ -65,9 +68,9 @@ class HoldFiles:
             self._index[digest] = holds
         else:
             self._index.pop(digest, None)
-        self._indexed_at = self._changed() if current else []
+        self._indexed_at = self._folder_mtimes() if current else []
 
-    def _changed(self) -> list[int]:
+    def _folder_mtimes(self) -> list[int]:
         return [folder.stat().st_mtime_ns for folder in self._folders]
 
 

@@ -30,10 +30,10 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.locks import lock
 from wetware.base.secret_files import write_private
 from wetware.errors import LimitError, RemoteError
-from wetware.services.blobs.core.access import NODE, Access, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import PIECE
-from wetware.services.blobs.space import ROOM, room_for
+from wetware.services.blobs.space import RESERVATION_FILE, room_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -84,7 +84,7 @@ class Incoming:
         manifest: Manifest,
         *,
         private: bool = False,
-        viewer: Viewer = NODE,
+        viewer: Viewer = NODE_VIEWER,
     ) -> None:
         self.manifest = manifest
         self._store = store
@@ -120,7 +120,7 @@ class Incoming:
             write_private(self._folder / "manifest", self.manifest.encode(), replace=True)
             contents = str(self._store.root / "contents")
             self._hidden = set() if self._private else self._store.hidden_from(self._viewer)
-            hidden = self._store.space.only_in(self._hidden)
+            hidden = self._store.space.contents_unique_to(self._hidden)
             self._missing = {
                 key: len(self.manifest.pieces_of(entry))
                 for key, entry in self._contents.items()
@@ -138,7 +138,7 @@ class Incoming:
             raise
 
     def _reserve(self, size: int) -> None:
-        with (self._folder / ROOM).open("ab") as file:
+        with (self._folder / RESERVATION_FILE).open("ab") as file:
             file.truncate(size)
 
     # --- reusing local data ---
@@ -153,7 +153,7 @@ class Incoming:
         for key in self._missing:
             number = self._contents[key]
             entry, first = self.manifest.entries[number], self.manifest.pieces_of(number).start
-            for at in _positions(entry.pieces, _ZERO_PIECE_DIGEST):
+            for at in _digest_indexes(entry.pieces, _ZERO_PIECE_DIGEST):
                 self._sparse.add(key)
                 self._mark_written(key, first + at)
             if key in begun:
@@ -161,7 +161,7 @@ class Incoming:
         self._copy_pieces()
 
     def _resume(self, key: str) -> None:
-        """Verify and mark the pieces of a content that an earlier transfer wrote."""
+        """Verify the pieces of a file that an earlier transfer wrote, and mark the valid ones as present."""
         entry = self.manifest.entries[self._contents[key]]
         numbers = self.manifest.pieces_of(self._contents[key])
         with (self._folder / key).open("rb") as file:
@@ -174,7 +174,7 @@ class Incoming:
                 file.seek(piece.offset + piece.size)
 
     def _copy_pieces(self) -> None:
-        """Copy pieces of large files from files of other blobs in the store."""
+        """Copy missing pieces from other blobs in the store that contain the same data."""
         wanted: dict[bytes, int] = {}
         for key in self._missing:
             numbers = self.manifest.pieces_of(self._contents[key])
@@ -216,7 +216,7 @@ class Incoming:
         return bool(self.here[first + piece.number])
 
     def path(self, key: str) -> Path:
-        """Return the temporary path of a content, valid until the blob is complete."""
+        """Return the temporary path of a file's content. The path is valid until the blob is complete."""
         return self._folder / key
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
@@ -327,7 +327,7 @@ def _write(descriptor: int, content: memoryview, offset: int) -> None:
         offset += written
 
 
-def _positions(digests: bytes, wanted: bytes) -> Iterator[int]:
+def _digest_indexes(digests: bytes, wanted: bytes) -> Iterator[int]:
     at = digests.find(wanted)
     while at >= 0:
         if at % DIGEST_SIZE == 0:

@@ -71,23 +71,23 @@ class LocalBlob:
             LocalError: a file has changed or was removed.
         """
         if not 0 < count <= self.manifest.count - first:
-            raise LocalError("the blob has no such pieces")
+            raise LocalError("the requested chunks are out of range for this blob")
         pieces = list(self.manifest.run(first, count))
         if sum(piece.size for piece in pieces) > AT_ONCE:
-            raise LocalError("the requested pieces do not fit in one message: request fewer")
+            raise LocalError("the requested chunks do not fit in one message: request fewer")
         read = []
         for entry, within in groupby(pieces, key=lambda piece: piece.entry):
             together = list(within)
             size = together[-1].offset + together[-1].size - together[0].offset
-            read.append(self._part(self.manifest.entries[entry].path, together[0].offset, size))
+            read.append(self._read_range(self.manifest.entries[entry].path, together[0].offset, size))
         return read[0] if len(read) == 1 else b"".join(read)
 
-    def _part(self, name: str, offset: int, size: int) -> bytes:
+    def _read_range(self, name: str, offset: int, size: int) -> bytes:
         path, version = self._files[name]
         try:
             with path.open("rb", buffering=0) as file:
                 content = os.pread(file.fileno(), size, offset)
-                changed = _version(os.fstat(file.fileno())) != version
+                changed = _size_and_mtime(os.fstat(file.fileno())) != version
         except OSError as error:
             raise LocalError(f"{path} cannot be read any more: {error.strerror}") from None
         if changed or len(content) != size:
@@ -119,7 +119,7 @@ def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = No
             state, pieces = _hash(found, told)
             executable = directory and bool(state.st_mode & _OWNER_EXECUTE_BIT)
             entries.append(Entry(name, state.st_size, pieces, executable))
-            files[name] = found, _version(state)
+            files[name] = found, _size_and_mtime(state)
     except OSError as error:
         raise LocalError(f"{error.filename or path} cannot be read: {error.strerror}") from None
     return LocalBlob(Path(os.path.realpath(root)).name, Manifest(entries, directory=directory), files)
@@ -191,10 +191,10 @@ def _hash(path: Path, told: Callable[[int], object] | None) -> tuple[os.stat_res
             hashes.append(digest_of(buffer[:size]))
             if told is not None:
                 told(size)
-        if _version(os.fstat(file.fileno())) != _version(state):
+        if _size_and_mtime(os.fstat(file.fileno())) != _size_and_mtime(state):
             raise LocalError(f"{path} changed while it was being read: try again once it is stable")
         return state, b"".join(hashes)
 
 
-def _version(state: os.stat_result) -> tuple[int, int]:
+def _size_and_mtime(state: os.stat_result) -> tuple[int, int]:
     return state.st_size, state.st_mtime_ns

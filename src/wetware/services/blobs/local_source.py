@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError
 from wetware.schema.blobs_capnp import BlobSource_Server
-from wetware.services.blobs.thread_turns import ThreadTurns
+from wetware.services.blobs.thread_turns import BatchedThreadRunner
 
 if TYPE_CHECKING:
     from wetware.services.blobs.local_files import LocalBlob
@@ -22,7 +22,7 @@ class LocalSource(BlobSource_Server):
 
     def __init__(self, blob: LocalBlob) -> None:
         self._blob = blob
-        self._reads = ThreadTurns()
+        self._reads = BatchedThreadRunner()
 
     async def manifest(self, *, cid: Any, context: Any) -> Any:
         return {"manifest": self._blob.manifest.encode()} if cid == self._blob.cid.binary else {}

@@ -34,7 +34,10 @@ class ProgramPieces:
         return cls(content) if len(content) <= AT_ONCE else await asyncio.to_thread(cls, content)
 
     def pieces(self, first: int, count: int) -> memoryview:
-        """Return up to `count` pieces from `first`; fewer at the end, or if they exceed one message."""
+        """Return `count` pieces, starting at index `first`.
+
+        Fewer are returned at the end of the program, or if they would not fit in one message.
+        """
         start = first * PIECE
         return memoryview(self.content)[start : start + min(count * PIECE, AT_ONCE)]
 

@@ -1,4 +1,4 @@
-"""An account's rights to a node's blobs, its limit, and the release of its holds."""
+"""An account's access rights and storage limit for a node's blobs, and the unpinning and removal of blobs."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["BLOBS", "BlobRights", "InFlight", "release_blob"]
+__all__ = ["BLOBS", "BlobRights", "InFlightBytes", "release_blob"]
 
 BLOBS: Final = "blobs"
 """The name of the capability in sessions and in policies. `blobs:read` grants read-only access."""
 
 
 class BlobRights(NamedTuple):
-    """An account's view of the blobs, the maximum bytes that it may store, and whether it may write."""
+    """An account's access rights to blobs, its storage limit in bytes, and whether it may write."""
 
     viewer: Viewer
     limit: int | None = None
@@ -31,7 +31,7 @@ class BlobRights(NamedTuple):
 
     @classmethod
     def shared(cls, account: str) -> BlobRights:
-        """Return the rights of the grant `blobs` without a limit."""
+        """Return the rights of an account that was granted `blobs` and has no storage limit."""
         return cls(Viewer(account, shared=True, private=False))
 
     @classmethod
@@ -43,7 +43,7 @@ class BlobRights(NamedTuple):
         return cls(viewer, grant.limits.blobs, publishes or grant.tenant)
 
 
-class InFlight:
+class InFlightBytes:
     """Counts an account's unpinned bytes that cannot be evicted: transfers and open directories."""
 
     __slots__ = ("__weakref__", "_open", "_size")
@@ -53,10 +53,13 @@ class InFlight:
         self._open: Counter[BlobCid] = Counter()
 
     def add(self, size: int, limit: int | None, *, strict: bool = False) -> None:
-        """Count bytes. Unless `strict`, the first use passes: an account over its limit can use its data.
+        """Add `size` bytes to the account's total.
+
+        Unless `strict` is set, the limit is not checked while the total is zero, so that an account that is
+        over its limit can still use its data.
 
         Raises:
-            LimitError: the sum would exceed the limit.
+            LimitError: the total would exceed the limit.
         """
         if limit is not None and size and (strict or self._size) and self._size + size > limit:
             raise LimitError(
@@ -69,11 +72,14 @@ class InFlight:
         self._size += size
 
     def remove(self, size: int) -> None:
-        """Stop counting bytes."""
+        """Subtract `size` bytes from the account's total."""
         self._size -= size
 
     def add_while_alive(self, user: object, cid: BlobCid, size: int, limit: int) -> None:
-        """Count a blob once, until all its users have been garbage-collected. Raises like `add`."""
+        """Count a blob's size until every object that uses the blob has been garbage-collected.
+
+        A blob with several users is counted once. Raises the same errors as `add`.
+        """
         if not self._open[cid]:
             self.add(size, limit)
         self._open[cid] += 1

@@ -27,11 +27,11 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.errors import LimitError, WetwareError
 from wetware.schema.blobs_capnp import Blobs_Server, Upload_Server
-from wetware.services.blobs.core.access import NODE, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
 from wetware.services.blobs.fetch import BlobFetcher, received_manifest
-from wetware.services.blobs.rights import BLOBS, BlobRights, InFlight, release_blob
+from wetware.services.blobs.rights import BLOBS, BlobRights, InFlightBytes, release_blob
 from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore, NoBlobError
 from wetware.services.blobs.trees import open_tree
@@ -75,10 +75,10 @@ class NodeBlobs(Generic[K]):
     def __init__(self, open_store: Callable[[], BlobStore]) -> None:
         self._open = open_store
         self.rights_of: Callable[[str], BlobRights] = BlobRights.shared
-        self._in_flight: weakref.WeakValueDictionary[K | None, InFlight] = weakref.WeakValueDictionary()
-        self._opening: asyncio.Task[BlobFetcher] | None = None
+        self._in_flight: weakref.WeakValueDictionary[K | None, InFlightBytes] = weakref.WeakValueDictionary()
+        self._open_task: asyncio.Task[BlobFetcher] | None = None
         self._peers: BlobPeers | None = None
-        self._handles: weakref.WeakSet[_Holder] = weakref.WeakSet()
+        self._handles: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._transfers: weakref.WeakValueDictionary[K | None, asyncio.Semaphore] = (
             weakref.WeakValueDictionary()
@@ -86,11 +86,11 @@ class NodeBlobs(Generic[K]):
 
     async def opened(self) -> BlobFetcher:
         """Open the store if needed, and return its fetcher. Raises `LocalError` if it is unusable."""
-        if self._opening is None or (self._opening.done() and self._opening.exception() is not None):
-            self._opening = asyncio.ensure_future(self._begin())
-        return await asyncio.shield(self._opening)
+        if self._open_task is None or (self._open_task.done() and self._open_task.exception() is not None):
+            self._open_task = asyncio.ensure_future(self._open_fetcher())
+        return await asyncio.shield(self._open_task)
 
-    async def _begin(self) -> BlobFetcher:
+    async def _open_fetcher(self) -> BlobFetcher:
         fetcher = BlobFetcher(await asyncio.to_thread(self._open))
         fetcher.peers = self._peers
         return fetcher
@@ -98,41 +98,46 @@ class NodeBlobs(Generic[K]):
     def join(self, peers: BlobPeers | None) -> None:
         """Set the other nodes of the cluster; None outside a cluster."""
         self._peers = peers
-        if self._opening is not None and self._opening.done() and self._opening.exception() is None:
-            self._opening.result().peers = peers
+        if self._open_task is not None and self._open_task.done() and self._open_task.exception() is None:
+            self._open_task.result().peers = peers
 
     def handle(self, account: K | None = None, rights: BlobRights | None = None) -> BlobsServer:
-        """Return a handle for an account; None is the node itself. By default it reaches shared blobs."""
+        """Return a blob handle for an account, or for the node itself if `account` is None.
+
+        Unless `rights` is given, an account's handle can access the shared blobs.
+        """
         if rights is None:
-            rights = BlobRights(NODE) if account is None else BlobRights.shared(str(account))
+            rights = BlobRights(NODE_VIEWER) if account is None else BlobRights.shared(str(account))
         transfers = self._transfers.get(account)
         if transfers is None:
             transfers = self._transfers[account] = asyncio.Semaphore(MAX_TRANSFERS_PER_ACCOUNT)
         quota = self._quotas.node if account is None else self._quotas.of(account)
-        holder = _Holder(account, quota, transfers, rights, self._in_flight.setdefault(account, InFlight()))
+        holder = _AccountState(
+            account, quota, transfers, rights, self._in_flight.setdefault(account, InFlightBytes())
+        )
         self._handles.add(holder)
         return BlobsServer(self, holder, write=rights.write)
 
     def granted(self, account: K, grant: Grant) -> BlobsServer | None:
-        """Return the handle that a grant gives to an account, or None if it does not include blobs."""
+        """Return an account's blob handle, or None if the account's grant does not include blobs."""
         granted = grant.tenant or BLOBS in grant or f"{BLOBS}:read" in grant
         return self.handle(account, BlobRights.of(str(account), grant)) if granted else None
 
     def revoke(self, account: K, why: str) -> None:
-        """Reject all calls on an account's handles. Its blobs are not removed."""
+        """Reject all further calls on an account's handles. The account's blobs are not removed."""
         for holder in list(self._handles):
             if holder.account == account:
                 holder.revoked = why
 
     async def close(self) -> None:
         """Cancel all transfers."""
-        if self._opening is not None:
-            await asyncio.wait([self._opening])
-            if self._opening.exception() is None:
-                await self._opening.result().close()
+        if self._open_task is not None:
+            await asyncio.wait([self._open_task])
+            if self._open_task.exception() is None:
+                await self._open_task.result().close()
 
 
-class _Holder:
+class _AccountState:
     """The state that an account's handles share: its quota, its transfers, and any revocation."""
 
     __slots__ = ("__weakref__", "account", "in_flight", "limit", "quota", "revoked", "transfers", "viewer")
@@ -143,7 +148,7 @@ class _Holder:
         quota: Quota,
         transfers: asyncio.Semaphore,
         rights: BlobRights,
-        in_flight: InFlight,
+        in_flight: InFlightBytes,
     ) -> None:
         self.account = account
         self.viewer, self.limit = rights.viewer, rights.limit
@@ -161,23 +166,23 @@ class _Holder:
 class BlobsServer(SourceServer, Blobs_Server):
     """A handle for a node's blobs, optionally read-only or restricted to one blob."""
 
-    __slots__ = ("_holder", "_only", "_write")
+    __slots__ = ("_holder", "_only_cid", "_write")
 
     def __init__(
-        self, blobs: NodeBlobs[Any], holder: _Holder, *, write: bool = True, only: BlobCid | None = None
+        self, blobs: NodeBlobs[Any], holder: _AccountState, *, write: bool = True, only: BlobCid | None = None
     ) -> None:
         super().__init__(blobs)
         self._holder = holder
         self._write = write
-        self._only = only
+        self._only_cid = only
 
     def _check(self, cid: BlobCid | None, *, write: bool = False) -> None:
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
         if write and not self._write:
             raise FailedError("this handle is read-only: it cannot upload, pin or remove blobs")
-        if self._only is not None and cid != self._only:
-            raise FailedError(f"this handle is restricted to the blob {self._only}")
+        if self._only_cid is not None and cid != self._only_cid:
+            raise FailedError(f"this handle is restricted to the blob {self._only_cid}")
 
     @property
     def _viewer(self) -> Viewer:
@@ -189,9 +194,9 @@ class BlobsServer(SourceServer, Blobs_Server):
         blob = BlobCid(bytes(cid))
         self._check(blob, write=True)
         store = (await self._blobs.opened()).store
-        await self._fetch(blob, source, progress, self._pinning(store, name) if pin else None)
+        await self._fetch(blob, source, progress, self._pin_callback(store, name) if pin else None)
 
-    def _pinning(self, store: BlobStore, name: str) -> Callable[[BlobCid], None]:
+    def _pin_callback(self, store: BlobStore, name: str) -> Callable[[BlobCid], None]:
         hold = Hold(self._viewer.account, "pin", self._viewer.private, name)
         return partial(store.hold, hold=hold, limit=self._holder.limit)
 
@@ -221,7 +226,7 @@ class BlobsServer(SourceServer, Blobs_Server):
             holder.in_flight.remove(size)
 
     async def list(self, *, after: Any, limit: int, context: Any) -> Any:
-        self._check(self._only)
+        self._check(self._only_cid)
         store = (await self._blobs.opened()).store
         start_after, page_size = bytes(after), min(limit or PAGE_SIZE, PAGE_SIZE)
 
@@ -231,7 +236,7 @@ class BlobsServer(SourceServer, Blobs_Server):
                 cid
                 for cid in store.cids()
                 if cid.binary > start_after
-                and self._only in (None, cid)
+                and self._only_cid in (None, cid)
                 and cid.hex not in hidden
                 and self._viewer.can_list(holds.get(cid, ()))
             ]
@@ -260,7 +265,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         self._check(blob, write=True)
         store = (await self._blobs.opened()).store
         await self._check_readable(store, blob)
-        await asyncio.to_thread(self._pinning(store, name), blob)
+        await asyncio.to_thread(self._pin_callback(store, name), blob)
 
     async def unpin(self, *, cid: Any, context: Any) -> Any:
         return {"unpinned": await self._release(BlobCid(bytes(cid)), remove=False)}
@@ -313,19 +318,19 @@ class BlobsServer(SourceServer, Blobs_Server):
         raise NoBlobError(f"the blob {blob} keeps being evicted by other transfers: the store is too full")
 
     async def _count_unpinned(self, store: BlobStore, cid: BlobCid, tree: Tree) -> None:
-        """Count an open directory that is not pinned: it cannot be evicted either."""
+        """Count an open, unpinned directory toward the account's limit, since it cannot be evicted."""
         if self._holder.limit is not None:
             stored = await asyncio.to_thread(store.stored, cid, self._viewer)
             if stored is not None and not stored.pinned:
                 self._holder.in_flight.add_while_alive(tree, cid, stored.size, self._holder.limit)
 
     async def missing(self, *, manifest: Any, context: Any) -> Any:
-        self._check(self._only)
+        self._check(self._only_cid)
         store, content = (await self._blobs.opened()).store, bytes(manifest)
         return {"size": await self._reads.run(lambda: store.missing(Manifest.parse(content), self._viewer))}
 
     async def read_only(self, *, context: Any) -> Any:
-        return {"blobs": BlobsServer(self._blobs, self._holder, write=False, only=self._only)}
+        return {"blobs": BlobsServer(self._blobs, self._holder, write=False, only=self._only_cid)}
 
     async def only(self, *, cid: Any, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
@@ -338,7 +343,7 @@ class UploadServer(Upload_Server):
 
     __slots__ = ("_handle", "_holder", "_size", "_upload")
 
-    def __init__(self, handle: BlobsServer, holder: _Holder, upload: Upload) -> None:
+    def __init__(self, handle: BlobsServer, holder: _AccountState, upload: Upload) -> None:
         self._holder = holder
         self._size = 0
         self._handle = handle
@@ -347,9 +352,9 @@ class UploadServer(Upload_Server):
     def released(self) -> None:
         """Discard an unfinished upload when its capability is released."""
         self._upload.close()
-        self._uncount()
+        self._release_bytes()
 
-    def _uncount(self) -> None:
+    def _release_bytes(self) -> None:
         self._holder.in_flight.remove(self._size)
         self._size = 0
 

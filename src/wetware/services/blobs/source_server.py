@@ -7,10 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.schema.blobs_capnp import BlobSource_Server
-from wetware.services.blobs.core.access import NODE, Access, Viewer
+from wetware.services.blobs.core.access import NODE_VIEWER, Access, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
-from wetware.services.blobs.thread_turns import ThreadTurns
+from wetware.services.blobs.thread_turns import BatchedThreadRunner
 
 if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest
@@ -27,11 +27,11 @@ class SourceServer(BlobSource_Server):
 
     def __init__(self, blobs: NodeBlobs[Any]) -> None:
         self._blobs = blobs
-        self._reads = ThreadTurns()
+        self._reads = BatchedThreadRunner()
 
     @property
     def _viewer(self) -> Viewer:
-        return NODE  # nodes trust each other
+        return NODE_VIEWER  # nodes trust each other
 
     def _check(self, cid: BlobCid, *, write: bool = False) -> None:
         """Raise `FailedError` if the handle may not read, or write, a blob."""
@@ -43,8 +43,12 @@ class SourceServer(BlobSource_Server):
             if access is None or not self._viewer.can_read(access):
                 raise NoBlobError(f"the blob {cid} is not here")
 
-    async def _found(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
-        """Find a blob that the account can read: its manifest, access, and pieces here (None for all)."""
+    async def _find_readable(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
+        """Look up a blob, and return None if it is absent or the account cannot read it.
+
+        Otherwise return its manifest, its access rights, and flags for the pieces that this node has. The
+        flags are None if the blob is complete.
+        """
         name = BlobCid(bytes(cid))
         self._check(name)
         store = (await self._blobs.opened()).store
@@ -61,15 +65,15 @@ class SourceServer(BlobSource_Server):
         return None
 
     async def manifest(self, *, cid: Any, context: Any) -> Any:
-        found = await self._found(cid)
+        found = await self._find_readable(cid)
         return {} if found is None else {"manifest": await asyncio.to_thread(found[0].encode)}
 
     async def held(self, *, cid: Any, context: Any) -> Any:
-        found = await self._found(cid)
+        found = await self._find_readable(cid)
         if found is None:
             return {}
         _, access, here = found
-        answer: dict[str, Any] = {"all": True} if here is None else {"pieces": _bits(here)}
+        answer: dict[str, Any] = {"all": True} if here is None else {"pieces": _pack_bitmap(here)}
         if access.session:
             return {**answer, "owner": max(access.holders, default=""), "private": True}
         if self._viewer.account:  # it must not learn which other accounts have the same content
@@ -89,8 +93,8 @@ class SourceServer(BlobSource_Server):
         return {"content": await self._reads.run(partial(store.read_pieces, name, first, count))}
 
 
-def _bits(here: bytes) -> bytes:
-    """Pack flags, a byte each, into bits: the first flag is the lowest bit of the first byte."""
+def _pack_bitmap(here: bytes) -> bytes:
+    """Pack one-byte flags into a bitmap. The first flag becomes the lowest bit of the first byte."""
     number = int(here[::-1].translate(_DIGITS) or b"0", 2)
     return number.to_bytes(-(-len(here) // 8), "little")
 

@@ -36,9 +36,9 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["ROOM", "Space", "charged_sizes", "room_for"]
+__all__ = ["RESERVATION_FILE", "Space", "charged_sizes", "room_for"]
 
-ROOM: Final = "room"
+RESERVATION_FILE: Final = "room"
 """The name of a sparse file whose size is the space that a transfer has reserved."""
 DISK_RESERVE_BYTES: Final = 256 << 20
 BLOCK: Final = 4096
@@ -56,7 +56,10 @@ def room_for(size: int) -> int:
 
 
 def charged_sizes(name: str, manifest: Manifest) -> dict[str, int]:
-    """Return the sizes that a blob adds to a quota, by content key; a large manifest counts as content."""
+    """Return the bytes that a blob adds to a quota, by content key.
+
+    A manifest that is larger than one disk block is included under the key `name`.
+    """
     sizes = {key: manifest.entries[number].size for key, number in manifest.contents().items()}
     if (size := len(manifest.encode())) > BLOCK:
         sizes[name] = size
@@ -75,21 +78,24 @@ class Space:
         self._store = store
         self._root = store.root
         self.max_bytes = max_bytes
-        self._named: dict[str, dict[str, int]] = {}  # manifest -> size of each content that it lists
-        self._large: dict[str, int] = {}  # the sizes of the manifests that exceed a block
+        self._content_sizes: dict[str, dict[str, int]] = {}  # manifest -> size of each content that it lists
+        self._large_manifests: dict[str, int] = {}  # the sizes of the manifests that exceed a block
         self._references: Counter[str] = Counter()  # content -> number of manifests that list it
         self._sessions: set[str] = set()  # the manifests of saved sessions
 
     # --- accounting ---
     def used(self) -> int:
-        """Return the bytes that are used, or reserved by transfers."""
-        return self._count() + self._reserved_bytes()
+        """Return the number of bytes that are stored or reserved by transfers."""
+        return self._stored_bytes() + self._reserved_bytes()
 
-    def _count(self) -> int:
-        """Return the bytes of all contents and manifests, from the cached count if it is current."""
+    def _stored_bytes(self) -> int:
+        """Return the total size of all stored files and manifests.
+
+        The cached total is used if it is current.
+        """
         with contextlib.suppress(OSError, ValueError):
             size, *changed = map(int, (self._root / _COUNT_FILE).read_bytes().split())
-            if changed == self._changed():
+            if changed == self._folder_mtimes():
                 return size
         total = 0
         for part in _COUNTED_FOLDERS:
@@ -100,12 +106,12 @@ class Space:
         self._save_count(total)
         return total
 
-    def _changed(self) -> list[int]:
+    def _folder_mtimes(self) -> list[int]:
         return [(self._root / part).stat().st_mtime_ns for part in _COUNTED_FOLDERS]
 
     def _save_count(self, total: int) -> None:
         with contextlib.suppress(OSError):  # if this fails, as on a full disk, the next call recounts
-            (self._root / _COUNT_FILE).write_text(" ".join(map(str, (total, *self._changed()))))
+            (self._root / _COUNT_FILE).write_text(" ".join(map(str, (total, *self._folder_mtimes()))))
 
     @contextlib.contextmanager
     def changing(self) -> Iterator[list[int]]:
@@ -113,7 +119,7 @@ class Space:
 
         The block appends each file's size to the yielded list, negated for a removal.
         """
-        before, changes = self._count(), list[int]()
+        before, changes = self._stored_bytes(), list[int]()
         yield changes
         self._save_count(before + sum(changes))
 
@@ -121,15 +127,15 @@ class Space:
         promised = 0
         for _, folder in self._store.manifests_under_way():
             with contextlib.suppress(OSError):
-                promised += (folder / ROOM).stat().st_size
+                promised += (folder / RESERVATION_FILE).stat().st_size
         return promised
 
-    def _free(self) -> int:
+    def _free_disk_bytes(self) -> int:
         """Return the disk space that can still be reserved."""
         return shutil.disk_usage(self._root).free - DISK_RESERVE_BYTES - self._reserved_bytes()
 
-    def _missing(self, needed: int) -> int:
-        return max(self.used() + needed - self.max_bytes, needed - self._free())
+    def _shortfall_bytes(self, needed: int) -> int:
+        return max(self.used() + needed - self.max_bytes, needed - self._free_disk_bytes())
 
     # --- eviction ---
     def make(self, needed: int) -> None:
@@ -138,12 +144,12 @@ class Space:
         Raises:
             LimitError: evicting every evictable blob would not free enough.
         """
-        missing = self._missing(needed)
+        missing = self._shortfall_bytes(needed)
         if missing <= 0:
             return
         for _, folder in self._store.manifests_under_way():
             self.drop_unused(folder)
-        missing = self._missing(needed)
+        missing = self._shortfall_bytes(needed)
         if missing <= 0:
             return
         arriving = self._refresh_index()
@@ -157,14 +163,18 @@ class Space:
             if self._store.pin_name(cid) is not None or self._in_use(cid):
                 continue
             chosen.append(cid)
-            for key, size in self._named[cid.hex].items():
+            for key, size in self._content_sizes[cid.hex].items():
                 dropped[key] += 1
                 if dropped[key] == self._references[key] and key not in arriving:
                     gone[key] = room_for(size)
                     freed += gone[key]
         if freed < missing:
             allowed = self.max_bytes
-            where = "the disk is nearly full" if self._free() < needed <= allowed else "the store is full"
+            where = (
+                "the disk is nearly full"
+                if self._free_disk_bytes() < needed <= allowed
+                else "the store is full"
+            )
             raise LimitError(
                 f"{where}: {format_size(needed)} are needed, and {format_size(missing - freed)} would "
                 f"have to be taken from blobs that are pinned or in use; remove some, or raise the limit of "
@@ -184,7 +194,7 @@ class Space:
         arriving = self._refresh_index()
         with self.changing() as changes:
             changes.append(-self._remove_manifest(cid))
-            for key in self._named.get(cid.hex, ()):
+            for key in self._content_sizes.get(cid.hex, ()):
                 if self._references[key] == 1 and key not in arriving:
                     changes.append(-_unlink(self._store.content_path(key)))
 
@@ -198,19 +208,19 @@ class Space:
     def _refresh_index(self) -> set[str]:
         """Update the index of manifests, and return the contents that running transfers need."""
         if len(self._references) > _MAX_INDEXED_CONTENTS:
-            self._named.clear()
-            self._large.clear()
+            self._content_sizes.clear()
+            self._large_manifests.clear()
             self._references.clear()
             self._sessions.clear()
         there = set(os.listdir(self._root / "manifests"))  # noqa: PTH208 - there may be many
         self._sessions &= there
-        for name in self._named.keys() - there:
-            self._large.pop(name, None)
-            for key in self._named.pop(name):
+        for name in self._content_sizes.keys() - there:
+            self._large_manifests.pop(name, None)
+            for key in self._content_sizes.pop(name):
                 self._references[key] -= 1
                 if not self._references[key]:
                     del self._references[key]
-        for name in there - self._named.keys():
+        for name in there - self._content_sizes.keys():
             path = self._root / "manifests" / name
             try:
                 manifest = self._store.read_manifest(BlobCid.from_hex(name), path)
@@ -228,56 +238,60 @@ class Space:
         return arriving
 
     def learn(self, name: str, manifest: Manifest) -> None:
-        """Index the contents that the manifest with this file name lists."""
-        if name not in self._named:
-            self._named[name] = {key: manifest.entries[n].size for key, n in manifest.contents().items()}
-            self._references.update(self._named[name].keys())
+        """Add a manifest's contents to the in-memory index. `name` is the manifest's file name."""
+        if name not in self._content_sizes:
+            self._content_sizes[name] = {
+                key: manifest.entries[n].size for key, n in manifest.contents().items()
+            }
+            self._references.update(self._content_sizes[name].keys())
             if (size := len(manifest.encode())) > BLOCK:
-                self._large[name] = size
+                self._large_manifests[name] = size
             if manifest.session:
                 self._sessions.add(name)
 
     def sessions(self) -> frozenset[str]:
-        """Return the names of the manifests of saved sessions."""
+        """Return the file names of the manifests that describe saved sessions."""
         self._refresh_index()
         return frozenset(self._sessions)
 
     def names(self) -> Collection[str]:
         """Return the names of all manifests, as of the last call of `sessions`."""
-        return self._named.keys()
+        return self._content_sizes.keys()
 
     def sizes(self, names: Iterable[str]) -> dict[str, int]:
-        """Return the `charged_sizes` of several blobs together."""
+        """Return the merged `charged_sizes` of several blobs."""
         self._refresh_index()
         sizes: dict[str, int] = {}
         for name in names:
-            sizes.update(self._named.get(name, {}))
-            if name in self._large:
-                sizes[name] = self._large[name]
+            sizes.update(self._content_sizes.get(name, {}))
+            if name in self._large_manifests:
+                sizes[name] = self._large_manifests[name]
         return sizes
 
-    def only_in(self, names: Iterable[str]) -> set[str]:
-        """Return the contents that occur only in these blobs."""
-        named = Counter(key for name in names for key in self._named.get(name, ()))
+    def contents_unique_to(self, names: Iterable[str]) -> set[str]:
+        """Return the keys of the contents that these blobs use and no other blob does."""
+        named = Counter(key for name in names for key in self._content_sizes.get(name, ()))
         return {key for key, count in named.items() if count == self._references[key]}
 
     def with_larger_files(self, size: int, excluded: Collection[str]) -> list[BlobCid]:
-        """Return the blobs that have a file of more than `size` bytes, except the excluded ones."""
+        """Return the blobs that contain a file larger than `size` bytes, skipping the blobs in `excluded`."""
         self._refresh_index()
         return [
             BlobCid.from_hex(name)
-            for name, sizes in self._named.items()
+            for name, sizes in self._content_sizes.items()
             if max(sizes.values(), default=0) > size and name not in excluded
         ]
 
     def _least_recently_used(self) -> list[BlobCid]:
         """Return the blobs, least recently used first."""
         with os.scandir(self._root / "manifests") as found:
-            used = sorted((entry.stat().st_mtime, entry.name) for entry in found if entry.name in self._named)
+            used = sorted(
+                (entry.stat().st_mtime, entry.name) for entry in found if entry.name in self._content_sizes
+            )
         return [BlobCid.from_hex(name) for _, name in used]
 
     def _orphaned_contents(self, arriving: set[str]) -> dict[str, int]:
-        """Return the disk space of each content that no manifest or transfer refers to."""
+        """Return the disk space used by each stored file that no manifest or transfer refers to."""
         with os.scandir(self._root / "contents") as found:
             return {
                 entry.name: room_for(entry.stat().st_size)

@@ -24,7 +24,10 @@ def order(cid: BlobCid, peers: Iterable[str]) -> list[str]:
 async def spread(
     places: Sequence[str], wanted: int, ask: Callable[[str], Awaitable[None]]
 ) -> tuple[int, str]:
-    """Call `ask` on nodes until `wanted` succeed. Return the number that did, and the last failure."""
+    """Call `ask` for one node after another until `wanted` calls have succeeded.
+
+    Return the number of successful calls and the last error message.
+    """
     rest, had, failure = list(places), 0, ""
     while rest and had < wanted:
         asked, rest = rest[: wanted - had], rest[wanted - had :]

@@ -37,7 +37,7 @@ from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError, WetwareError
-from wetware.services.blobs.core.access import NODE, UNCLAIMED, Access, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_VIEWER, UNCLAIMED, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
 from wetware.services.blobs.core.manifest import AT_ONCE, Manifest
 from wetware.services.blobs.holds import NAMED, HoldFiles
@@ -58,7 +58,10 @@ _MANIFEST_CACHE_SIZE: Final = 16
 """The number of parsed manifests that are cached in memory."""
 _MAX_NAME_LENGTH: Final = 255
 _MIN_BLOB_COUNT: Final = 1024
-"""The number of blobs that any limit allows; larger limits allow one per block."""
+"""The lower bound on the number of blobs that an account may keep.
+
+An account with a larger storage limit may keep one blob per disk block of that limit.
+"""
 
 
 class NoBlobError(LocalError):
@@ -107,7 +110,7 @@ class BlobStore:
     def __init__(self, root: Path, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
         self.root = private_directory(root, variable="WW_DATA", readable=False)
         self.incoming: dict[BlobCid, Incoming] = {}
-        self._parsed: OrderedDict[BlobCid, Manifest] = OrderedDict()
+        self._manifest_cache: OrderedDict[BlobCid, Manifest] = OrderedDict()
         self.holds = HoldFiles(self.root)
         with self.locked():
             self._check_format()
@@ -140,14 +143,14 @@ class BlobStore:
             os.utime(path)
         except OSError:
             return None
-        known = self._parsed.get(cid)
+        known = self._manifest_cache.get(cid)
         if known is None:
             known = self.read_manifest(cid, path)
             if known is not None:
-                self._parsed[cid] = known
-                while len(self._parsed) > _MANIFEST_CACHE_SIZE:
+                self._manifest_cache[cid] = known
+                while len(self._manifest_cache) > _MANIFEST_CACHE_SIZE:
                     with contextlib.suppress(KeyError):  # another thread was faster
-                        self._parsed.popitem(last=False)
+                        self._manifest_cache.popitem(last=False)
         return known
 
     @staticmethod
@@ -160,7 +163,7 @@ class BlobStore:
             return None
 
     def content_path(self, key: str) -> Path:
-        """Return the path of a content, whether or not it exists."""
+        """Return the path at which the content with this key is stored. The file may not exist."""
         return self.root / "contents" / key
 
     def read_pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
@@ -176,13 +179,13 @@ class BlobStore:
         elif arriving is not None:
             manifest = arriving.manifest
         if manifest is None or not 0 < count <= manifest.count - first:
-            raise NoBlobError(f"the pieces from {first} on of the blob {cid} are not here")
+            raise NoBlobError(f"this node does not have chunk {first} and later chunks of the blob {cid}")
         pieces = list(manifest.run(first, count))
         total = sum(piece.size for piece in pieces)
         if total > AT_ONCE:
-            raise LocalError("the requested pieces do not fit in one message: request fewer")
+            raise LocalError("the requested chunks do not fit in one message: request fewer")
         if arriving is not None and not all(map(arriving.has, pieces)):
-            raise NoBlobError(f"a piece of the blob {cid} is not here yet")
+            raise NoBlobError(f"a requested chunk of the blob {cid} is not here yet")
         read = []
         for entry, within in groupby(pieces, key=lambda piece: piece.entry):
             key, together = manifest.key(entry), list(within)
@@ -191,7 +194,7 @@ class BlobStore:
             read.append(_read_range(paths, together[0].offset, size))
         content = read[0] if len(read) == 1 else b"".join(read)
         if len(content) != total:
-            raise NoBlobError(f"a piece of the blob {cid} is not here any more")
+            raise NoBlobError(f"a requested chunk of the blob {cid} is not here any more")
         return content
 
     def read(self, cid: BlobCid, path: str, offset: int, limit: int) -> bytes:
@@ -214,10 +217,10 @@ class BlobStore:
             raise NoBlobError(f"the blob {cid} is not here any more")
         return content
 
-    def missing(self, manifest: Manifest, viewer: Viewer = NODE) -> int:
-        """Return the bytes of a manifest's files that the store lacks, or hides from the viewer."""
+    def missing(self, manifest: Manifest, viewer: Viewer = NODE_VIEWER) -> int:
+        """Return how many bytes of a manifest's files are missing here or hidden from the viewer."""
         with self.locked():
-            hidden = self.space.only_in(self.hidden_from(viewer))
+            hidden = self.space.contents_unique_to(self.hidden_from(viewer))
         return sum(
             manifest.entries[entry].size
             for key, entry in manifest.contents().items()
@@ -225,7 +228,7 @@ class BlobStore:
         )
 
     def hidden_from(self, viewer: Viewer) -> set[str]:
-        """Return the digests of the blobs whose contents the viewer must not find. Needs the lock."""
+        """Return the digests of the blobs that are hidden from the viewer. The caller must hold the lock."""
         hidden = set(self.space.sessions())
         if viewer.account:
             holds = self.holds.all()
@@ -248,10 +251,10 @@ class BlobStore:
                 found.append(BlobCid.from_hex(name))
         return found
 
-    def stored(self, cid: BlobCid, viewer: Viewer = NODE) -> Stored | None:
+    def stored(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> Stored | None:
         """Describe a blob, or return None if it is absent. This does not count as a use."""
         path = self.root / "manifests" / cid.hex
-        manifest = self._parsed.get(cid) or self.read_manifest(cid, path)
+        manifest = self._manifest_cache.get(cid) or self.read_manifest(cid, path)
         if manifest is None:
             return None
         try:
@@ -264,7 +267,7 @@ class BlobStore:
         )
 
     # --- ownership ---
-    def pin_name(self, cid: BlobCid, viewer: Viewer = NODE) -> str | None:
+    def pin_name(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> str | None:
         """Return the name under which a blob is pinned, as the viewer sees it; None if it is not pinned."""
         holds = [hold for hold in self.holds.of(cid.hex) if hold.kind != "cached"]
         seen = [hold for hold in holds if hold.owner == viewer.account]
@@ -274,10 +277,10 @@ class BlobStore:
         return next((hold.name for hold in seen if hold.kind != "named"), NAMED)
 
     def access(self, cid: BlobCid) -> Access | None:
-        """Return who can read a complete blob; None if it is not here."""
+        """Return the access rights of a blob, or None if the store does not have the complete blob."""
         path = self.root / "manifests" / cid.hex
         holds = self.holds.of(cid.hex)  # first: removal drops the holds after the manifest
-        manifest = self._parsed.get(cid) if path.exists() else None
+        manifest = self._manifest_cache.get(cid) if path.exists() else None
         manifest = manifest or self.read_manifest(cid, path)
         return None if manifest is None else Access.of(holds, session=manifest.session)
 
@@ -306,7 +309,7 @@ class BlobStore:
             self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]), manifest.size)
 
     def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
-        """Add a hold without any check. Needs the lock."""
+        """Add a hold on a blob without checking limits. The caller must hold the store's lock."""
         holds = self.holds.of(cid.hex)
         if hold in holds or (hold.kind == "cached" and any(each.owner == hold.owner for each in holds)):
             return
@@ -319,13 +322,13 @@ class BlobStore:
         self.holds.write(cid.hex, [*(old for old in holds if not replaced(old)), hold], size)
 
     def release(self, cid: BlobCid, chosen: Callable[[Hold], bool], *, remove: bool = False) -> list[Hold]:
-        """Release the chosen holds on a blob, and return them.
+        """Release the holds on a blob that `chosen` selects, and return the released holds.
 
-        Without `remove`, their owners can read the blob until it is evicted. With it they cannot, and the
-        blob is removed unless another hold remains.
+        If `remove` is false, the owners of those holds can still read the blob until it is evicted. If
+        `remove` is true, they lose access, and the blob is removed unless another hold remains.
 
         Raises:
-            LocalError: the blob is to be removed, and a program uses it.
+            LocalError: the blob would be removed, but a program is using it.
         """
         with self.locked():
             holds = self.holds.of(cid.hex)
@@ -333,7 +336,7 @@ class BlobStore:
             stored = self.stored(cid)
             if remove and not rest and stored is not None:
                 self.space.remove(cid)
-                self._parsed.pop(cid, None)
+                self._manifest_cache.pop(cid, None)
             elif gone:
                 if not remove:
                     cached = {hold.owner: Hold(hold.owner, "cached", hold.private) for hold in gone}
@@ -343,14 +346,17 @@ class BlobStore:
             return gone
 
     def discard(self, cid: BlobCid, chosen: Callable[[Hold], bool]) -> None:
-        """Like `release` with `remove`, but leave a blob that a program is using to be evicted later."""
+        """Release the selected holds and remove the blob.
+
+        If a program is using the blob, let it be evicted later.
+        """
         try:
             self.release(cid, chosen, remove=True)
         except LocalError:
             self.release(cid, chosen)
 
     def held(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
-        """Return all blobs that have holds, with those holds."""
+        """Return a (CID, holds) pair for each blob that has at least one hold."""
         with self.locked():
             return [
                 (BlobCid.from_hex(name), holds)
@@ -362,9 +368,9 @@ class BlobStore:
         """Return the bytes that each account stores. Content that its blobs share counts once."""
         with self.locked():
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
-            return {owner: sum(self.space.sizes(self._kept_by(owner)).values()) for owner in owners}
+            return {owner: sum(self.space.sizes(self._retained_by(owner)).values()) for owner in owners}
 
-    def _kept_by(self, owner: str) -> list[str]:
+    def _retained_by(self, owner: str) -> list[str]:
         return [
             name
             for name, holds in self.holds.all().items()
@@ -377,7 +383,7 @@ class BlobStore:
             self._check_limit(owner, cid, manifest, limit)
 
     def _check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
-        kept = self._kept_by(owner)
+        kept = self._retained_by(owner)
         if cid.hex in kept:  # not an addition, even if the account is over its limit
             return
         sizes = self.space.sizes(kept)
@@ -394,7 +400,7 @@ class BlobStore:
             )
         if len(kept) >= (count := max(limit // BLOCK, _MIN_BLOB_COUNT)):
             raise LimitError(
-                f"a limit of {format_size(limit)} allows {count} blobs on this node: remove some first",
+                f"too many blobs on this node: a limit of {format_size(limit)} allows {count}; remove some",
                 limit="blobs",
                 used=len(kept),
                 allowed=count,
@@ -410,7 +416,7 @@ class BlobStore:
             if not (self.root / "manifests" / cid.hex).exists():
                 return False
             self.space.remove(cid)
-            self._parsed.pop(cid, None)
+            self._manifest_cache.pop(cid, None)
             return True
 
     def manifests_under_way(self) -> Iterator[tuple[BlobCid, Path]]:
@@ -421,7 +427,10 @@ class BlobStore:
 
 
 def _read_range(paths: tuple[Path, ...], offset: int, size: int) -> bytes:
-    """Read a range of the first file that exists. Return fewer bytes at its end, and none without a file."""
+    """Read a byte range from the first of `paths` that exists.
+
+    The result is shorter than `size` at the end of the file, and empty if none of the files exists.
+    """
     for path in paths:
         try:
             descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)

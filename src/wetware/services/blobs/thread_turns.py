@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["ThreadTurns"]
+__all__ = ["BatchedThreadRunner"]
 
 T = TypeVar("T")
 
@@ -20,23 +20,23 @@ MAX_BATCH_CALLS: Final = 8
 """The maximum number of calls per batch. Their results are all in memory at the same time."""
 
 
-class ThreadTurns:
+class BatchedThreadRunner:
     """Runs blocking calls in submission order."""
 
     def __init__(self) -> None:
         self._waiting: list[tuple[Callable[[], Any], asyncio.Future[Any]]] = []
-        self._turn: asyncio.Task[None] | None = None
+        self._batch_task: asyncio.Task[None] | None = None
 
     async def run(self, call: Callable[[], T]) -> T:
         """Run a call, and return its result or raise its error. It still runs if the caller is cancelled."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[T] = loop.create_future()
         self._waiting.append((call, future))
-        if self._turn is None:
-            self._turn = loop.create_task(self._work(), name="blocking calls")
+        if self._batch_task is None:
+            self._batch_task = loop.create_task(self._run_batches(), name="blocking calls")
         return await future
 
-    async def _work(self) -> None:
+    async def _run_batches(self) -> None:
         try:
             while self._waiting:
                 calls, self._waiting = self._waiting[:MAX_BATCH_CALLS], self._waiting[MAX_BATCH_CALLS:]
@@ -49,7 +49,7 @@ class ThreadTurns:
                     else:
                         future.set_exception(error)
         finally:
-            self._turn = None
+            self._batch_task = None
             for _, future in self._waiting:  # only if this task was cancelled, at loop shutdown
                 future.cancel()
 

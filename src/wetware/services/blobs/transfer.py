@@ -18,30 +18,30 @@ from typing import TYPE_CHECKING, Final, Protocol
 from wetware.errors import WetwareError
 from wetware.services.blobs.core.download import Download
 from wetware.services.blobs.incoming import WrongPieceError
-from wetware.services.blobs.thread_turns import ThreadTurns
+from wetware.services.blobs.thread_turns import BatchedThreadRunner
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from wetware.schema.blobs_capnp import BlobSource
     from wetware.services.blobs.core.blob_cid import BlobCid
-    from wetware.services.blobs.core.download import Ask
+    from wetware.services.blobs.core.download import PieceRequest
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.wasm.loading.cid import Cid
 
-__all__ = ["REQUEST_TIMEOUT_SECONDS", "Holder", "Place", "Transfer"]
+__all__ = ["REQUEST_TIMEOUT_SECONDS", "Destination", "Holder", "Transfer"]
 
 MAX_REQUESTS_PER_HOLDER: Final = 8
 """The maximum number of in-flight requests per holder."""
 MAX_REQUESTS_PER_BLOB: Final = 32
 """The maximum number of in-flight requests per blob."""
 REQUEST_TIMEOUT_SECONDS: Final = 60.0
-"""The time that a holder has to answer a request, which is for at most one megabyte."""
+"""The timeout for one request to a holder. A request covers at most one megabyte."""
 STALL_TIMEOUT_SECONDS: Final = 5.0
-"""If no holder has the missing pieces, how long to wait for partial holders to get them."""
+"""How long to wait for a holder to obtain the missing pieces when no holder has them yet."""
 
 
-class Place(Protocol):
+class Destination(Protocol):
     """The destination of a blob's pieces."""
 
     @property
@@ -106,34 +106,36 @@ class Transfer:
     def __init__(
         self,
         cid: BlobCid | Cid,
-        place: Place,
+        place: Destination,
         *,
         told: Callable[[int, int], None] | None = None,
     ) -> None:
         self._cid = cid
-        self._place = place
-        self._told = told
+        self._destination = place
+        self._on_progress = told
         manifest = place.manifest
         sizes = list(manifest.sizes())
         start = random.randrange(manifest.count) if manifest.count else 0  # noqa: S311 - no secret
         self._download = Download(sizes, place.here, start)
         missing = sum(size for size, here in zip(sizes, place.here, strict=True) if not here)
-        self._before, self._size = manifest.size - missing, manifest.size
+        self._initial_bytes, self._size = manifest.size - missing, manifest.size
         self._holders: dict[Holder, int] = {}  # holder -> number of in-flight requests
         self._requests: set[asyncio.Task[None]] = set()
-        self._writes = ThreadTurns()
+        self._writes = BatchedThreadRunner()
         self.news = asyncio.Event()
-        self.sought = False
+        self.search_finished = False
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
-        """Add a holder or update its pieces, given as a bitmap, or as None if it has all of them."""
+        """Add a holder, or update the bitmap of the pieces that it has. None means that it has all pieces."""
         self._holders.setdefault(holder, 0)
         self._download.offer(holder, pieces)
         self.news.set()
 
-    def story(self) -> dict[str, str]:
-        """Return the reason for each dropped holder, by name."""
-        return {str(getattr(holder, "name", holder)): why for holder, why in self._download.story().items()}
+    def drop_reasons(self) -> dict[str, str]:
+        """Return a mapping from the name of each dropped holder to the reason why it was dropped."""
+        return {
+            str(getattr(holder, "name", holder)): why for holder, why in self._download.drop_reasons().items()
+        }
 
     async def run(self) -> bool:
         """Fetch all missing pieces. Return False if no remaining holder has them.
@@ -148,7 +150,7 @@ class Transfer:
             while self._download.left:
                 self.news.clear()
                 self._send_requests()
-                if self.sought and not self._requests and self._download.hopeless:
+                if self.search_finished and not self._requests and self._download.is_stalled:
                     if not self._download.partial() or loop.time() - moved > STALL_TIMEOUT_SECONDS:
                         return False
                 elif self._requests:
@@ -166,8 +168,8 @@ class Transfer:
             await asyncio.gather(*self._requests, return_exceptions=True)
 
     def _report_progress(self) -> None:
-        if self._told is not None:
-            self._told(self._before + self._download.received, self._size)
+        if self._on_progress is not None:
+            self._on_progress(self._initial_bytes + self._download.received, self._size)
 
     def _send_requests(self) -> None:
         """Send requests to the holders round-robin, until the windows are full."""
@@ -186,21 +188,23 @@ class Transfer:
                     self._requests.add(task)
                     asked = True
 
-    async def _request(self, holder: Holder, ask: Ask) -> None:
+    async def _request(self, holder: Holder, ask: PieceRequest) -> None:
         download = self._download
         try:
             async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 source = await holder.source()
                 answer = await source.pieces(cid=self._cid.binary, first=ask.first, count=ask.count)
         except TimeoutError:
-            download.failed(ask, f"did not send a piece within {REQUEST_TIMEOUT_SECONDS:g} s")
+            download.failed(ask, f"did not send a chunk within {REQUEST_TIMEOUT_SECONDS:g} s")
         except WetwareError as error:
             holder.failed()
             download.failed(ask, f"failed ({error})")
         else:
             try:
                 if download.is_needed(ask):
-                    await self._writes.run(partial(self._place.write, ask.first, ask.count, answer.content))
+                    await self._writes.run(
+                        partial(self._destination.write, ask.first, ask.count, answer.content)
+                    )
             except WrongPieceError as error:
                 download.lied(ask, str(error))
             else:

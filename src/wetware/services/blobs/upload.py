@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.locks import lock
 from wetware.errors import ClosedError, LimitError, LocalError
-from wetware.services.blobs.core.access import NODE, Hold, Viewer
+from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import MAX_FILES, PIECE, Entry, Manifest
 from wetware.services.blobs.incoming import Incoming
-from wetware.services.blobs.space import ROOM, room_for
+from wetware.services.blobs.space import RESERVATION_FILE, room_for
 
 if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
@@ -39,7 +39,7 @@ class Upload:
         limit: the maximum bytes that the account may store; None for no limit.
     """
 
-    def __init__(self, store: BlobStore, viewer: Viewer = NODE, limit: int | None = None) -> None:
+    def __init__(self, store: BlobStore, viewer: Viewer = NODE_VIEWER, limit: int | None = None) -> None:
         self._viewer = viewer
         self._limit = limit
         self._store = store
@@ -49,7 +49,7 @@ class Upload:
         self._path: str | None = None  # of the current file; None before the first one
         self._executable = False
         self._hashes: list[bytes] = []
-        self._rest = bytearray()  # the incomplete next piece
+        self._partial_piece = bytearray()  # the incomplete next piece
         self._size = self._used = self._reserved = 0
         self._descriptor = -1
         with store.locked():
@@ -58,7 +58,7 @@ class Upload:
             lock(self._descriptor)
 
     def file(self, path: str, *, executable: bool = False) -> None:
-        """Start the next file of a directory. The following writes are its content.
+        """Start the next file of a directory. Subsequent calls of `write` append to this file.
 
         Raises:
             LocalError: the path is empty, or the blob was started as a single file.
@@ -67,7 +67,7 @@ class Upload:
         with self._lock:
             self._check()
             if not path or self._path == "":
-                raise LocalError("invalid path: a blob is one unnamed file, or a directory of named files")
+                raise LocalError("cannot add a file: its path is empty, or the upload began as a single file")
             self._end_file()
             if len(self._entries) >= MAX_FILES:
                 raise LimitError(
@@ -80,13 +80,13 @@ class Upload:
         with self._lock:
             self._check()
             self._path = self._path or ""
-            self._rest += content
-            while len(self._rest) >= PIECE:
-                self._put(bytes(self._rest[:PIECE]))
-                del self._rest[:PIECE]
+            self._partial_piece += content
+            while len(self._partial_piece) >= PIECE:
+                self._write_piece(bytes(self._partial_piece[:PIECE]))
+                del self._partial_piece[:PIECE]
 
     def finish(self) -> BlobCid:
-        """Move the blob into the store and return its CID. Raises like `Manifest` and `Incoming`."""
+        """Move the blob into the store and return its CID. Raises the errors of `Manifest` and `Incoming`."""
         with self._lock:
             self._check()
             directory = bool(self._path)
@@ -141,20 +141,20 @@ class Upload:
     def _end_file(self) -> None:
         if self._path is None:
             return
-        if self._rest:
-            self._put(bytes(self._rest))
-            self._rest.clear()
+        if self._partial_piece:
+            self._write_piece(bytes(self._partial_piece))
+            self._partial_piece.clear()
         self._entries.append(Entry(self._path, self._size, b"".join(self._hashes), self._executable))
         self._hashes, self._size = [], 0
 
-    def _put(self, piece: bytes) -> None:
+    def _write_piece(self, piece: bytes) -> None:
         self._used += room_for(len(piece))
         if self._used > self._reserved:
             with self._store.locked():
                 step = min(_MAX_RESERVATION_BYTES, self._used)
                 self._store.space.make(step)
                 self._reserved += step
-                with (self._folder / ROOM).open("ab") as file:
+                with (self._folder / RESERVATION_FILE).open("ab") as file:
                     file.truncate(self._reserved)
         self._hashes.append(digest_of(piece))
         with (self._folder / f"-{len(self._entries)}").open("ab") as file:

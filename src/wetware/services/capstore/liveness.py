@@ -16,14 +16,14 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.hooks import Answer
 
-__all__ = ["answers", "end_of", "is_lost", "is_remote", "probe"]
+__all__ = ["answers", "final_target", "is_lost", "is_remote", "probe"]
 
 _NO_INTERFACE: Final = 0x8E3C5E0A1F8B7D42
 """An interface id that no object implements, so a live provider responds with `unimplemented`."""
 
 
-def end_of(capability: Client) -> Any:
-    """Return the local object that calls to a capability end up at, behind all membranes."""
+def final_target(capability: Client) -> Any:
+    """Return the local object that finally receives a capability's calls, after unwrapping all membranes."""
     hook: Any = hook_of(capability)
     end = hook.resolved()
     while (inner := getattr(end, "inner", None)) is not None:
@@ -33,18 +33,18 @@ def end_of(capability: Client) -> Any:
 
 def is_lost(capability: Client) -> bool:
     """Return whether calls are known to fail, because the connection closed or the capability was revoked."""
-    end = end_of(capability)
+    end = final_target(capability)
     connection = getattr(end, "connection", None)
     return isinstance(end, BrokenCap) or (connection is not None and connection.error is not None)
 
 
 def is_remote(capability: Client) -> bool:
-    """Return whether a capability is behind a connection, so that only a response proves it alive."""
-    return getattr(end_of(capability), "connection", None) is not None
+    """Return whether a capability is reached over a connection, so that its liveness must be probed."""
+    return getattr(final_target(capability), "connection", None) is not None
 
 
 def probe(capability: Client, lost: Callable[[], object]) -> Answer:
-    """Ping the provider. `lost` is called if it turns out to be gone, however long that takes."""
+    """Ping a capability's provider, without a timeout. `lost` is called if the provider is gone."""
     hook = hook_of(capability)
     assert hook is not None, "a store never holds a null capability"
 

@@ -80,7 +80,7 @@ _STATES: Final = {
 }
 
 
-class _Holder:
+class _AccountState:
     """The state that an account's handles share: its quota, and any revocation."""
 
     __slots__ = ("__weakref__", "account", "quota", "revoked")
@@ -107,7 +107,7 @@ class NodeStore(Generic[K]):
         self._make_shared = shared
         self._shared: SharedNames | None = None
         self.quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
-        self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
+        self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._watching: dict[asyncio.Future[None], str] = {}
         self._probes: dict[str, Answer] = {}
         self._timer: asyncio.TimerHandle | None = None
@@ -117,7 +117,7 @@ class NodeStore(Generic[K]):
     def handle(self, account: K | None = None) -> CapStoreServer:
         """Return a handle with all rights for an account. None means the node itself."""
         quota = self.quotas.node if account is None else self.quotas.of(account)
-        holder = _Holder(account, quota)
+        holder = _AccountState(account, quota)
         self._holders.add(holder)
         return CapStoreServer(self, holder)
 
@@ -126,7 +126,7 @@ class NodeStore(Generic[K]):
         return VersionedStore(hook_of(self.handle()))
 
     def granted(self, account: K, grant: Any) -> CapStoreServer | None:
-        """Return the handle that a grant gives to an account, or None if it does not include the store."""
+        """Return an account's store handle, or None if the account's grant does not include the store."""
         if CAP_STORE in grant:
             return self.handle(account)
         named = [rights for name, rights in _RIGHTS.items() if f"{CAP_STORE}:{name}" in grant]
@@ -160,14 +160,14 @@ class NodeStore(Generic[K]):
         self._make_shared = shared
 
     async def leave(self) -> None:
-        """Stop taking part in the cluster-wide names."""
+        """Disconnect this store from the cluster-wide names."""
         shared, self._shared, self._make_shared = self._shared, None, None
         if shared is not None:
             await shared.close()
 
     # --- changes ---
     def changed(self, name: str) -> None:
-        """Handle a local change: propagate it to the cluster if the name is shared, then call `told`."""
+        """Handle a local change: propagate it to the cluster if the name is shared, and wake the watchers."""
         if self._shared is not None and is_shared(name):
             self._shared.changed(name)
         self.told(name)
@@ -202,7 +202,10 @@ class NodeStore(Generic[K]):
         self._schedule_sweep()
 
     def sweep(self, *, ask: bool) -> None:
-        """Check the next entries for lost providers; with `ask`, probe those behind a connection."""
+        """Check the next batch of entries for lost providers.
+
+        If `ask` is true, also ping remote providers.
+        """
         for name in [name for name, question in self._probes.items() if question.done]:
             del self._probes[name]
         entries, self._sweep_cursor = self.table.held(self._sweep_cursor, SWEEP_BATCH_SIZE)
@@ -223,7 +226,7 @@ class NodeStore(Generic[K]):
                 self.lose(name, held)
 
     def lose(self, name: str, held: Client | Elsewhere) -> None:
-        """Mark an entry as lost if it still holds `held`."""
+        """Mark an entry as lost, unless its capability has been replaced since `held` was read."""
         if self.table.lose(name, held):
             self.changed(name)
 
@@ -244,7 +247,7 @@ class CapStoreServer(VersionedStore_Server):
     def __init__(
         self,
         store: NodeStore[Any],
-        holder: _Holder,
+        holder: _AccountState,
         prefix: str = "",
         *,
         read: bool = True,
@@ -271,7 +274,7 @@ class CapStoreServer(VersionedStore_Server):
             cluster=cluster and self._cluster,
         )
 
-    def _check(self) -> None:
+    def _check_read(self) -> None:
         """Check the right to read."""
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
@@ -293,7 +296,7 @@ class CapStoreServer(VersionedStore_Server):
 
     # --- reading ---
     async def get(self, *, id: str, context: Any) -> Any:  # noqa: A002 - the schema's
-        self._check()
+        self._check_read()
         store, name = self._store, self._prefix + id
         shared = store.shared(name)
         if shared is not None:
@@ -310,7 +313,7 @@ class CapStoreServer(VersionedStore_Server):
         prefix = self._prefix + prefix
         self._store.shared(prefix)  # starts following cluster-wide names
         while True:
-            self._check()
+            self._check_read()
             told = self._store.table.changes(prefix, since)
             if told is None:
                 return {"relist": True}
@@ -334,7 +337,7 @@ class CapStoreServer(VersionedStore_Server):
         ]
 
     async def list(self, *, prefix: str, after: str, limit: int, context: Any) -> Any:
-        self._check()
+        self._check_read()
         behind = self._prefix + after if after else ""
         if (shared := self._store.shared(self._prefix + prefix)) is not None:
             await shared.refresh(self._prefix + prefix)

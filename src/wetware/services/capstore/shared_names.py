@@ -50,7 +50,7 @@ class SharedNames(Protocol):
         """
 
     async def delete(self, name: str, version: int) -> bool:
-        """Delete an entry on all nodes if it has this version (any, for 0)."""
+        """Delete an entry on all nodes if it has this version. Version 0 matches any version."""
 
     async def refresh(self, prefix: str) -> None:
         """Bring the entries whose names start with `prefix` up to date."""
@@ -59,7 +59,7 @@ class SharedNames(Protocol):
         """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
 
     def changed(self, name: str) -> None:
-        """Tell the other nodes that an entry was lost or deleted here, if this node held it."""
+        """Notify the other nodes that an entry provided by this node was lost or deleted."""
 
     async def close(self) -> None:
-        """Stop taking part in the cluster-wide names."""
+        """Stop synchronizing the cluster-wide names."""

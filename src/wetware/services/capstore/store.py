@@ -92,11 +92,14 @@ class Store:
         return found if kind is None else found._as(kind)  # noqa: SLF001 - clients are cast with `_as`
 
     async def delete(self, name: str, version: int = 0) -> bool:
-        """Delete an entry if it has this version (any, for 0). Return whether it was deleted."""
+        """Delete an entry if it has this version, and return whether it was deleted.
+
+        Version 0 matches any.
+        """
         return (await self.capability.delete(id=name, version=version)).deleted
 
     async def compare_and_set(self, name: str, capability: Client | Server, version: int = 0) -> int | None:
-        """Set an entry only if it has this version or, for 0, only if it is missing or lost.
+        """Set an entry only if its current version is `version`. Version 0 matches a missing or lost entry.
 
         Returns the new version, or None if the version did not match and nothing changed.
         """

@@ -58,12 +58,12 @@ class Channel(Generic[T]):
         capability: the underlying capability, which can be passed to others.
     """
 
-    __slots__ = ("_plain", "_receiver", "capability", "kind")
+    __slots__ = ("_receiver", "_uses_basic_receive", "capability", "kind")
 
     def __init__(self, capability: Client | Server, kind: type[T]) -> None:
         self.capability = Chan(hook_of(capability))
         self.kind = kind
-        self._plain = False
+        self._uses_basic_receive = False
         self._receiver: Receiver | None = None
 
     @classmethod
@@ -99,7 +99,7 @@ class Channel(Generic[T]):
             BrokenError: there is no receiver left, or the channel's node is lost.
             LimitError: too many values are waiting in the channel.
         """
-        await self.capability.send(value=self._checked(value))
+        await self.capability.send(value=self._check_value_type(value))
 
     async def receive(self) -> T:
         """Wait for the next value and return it.
@@ -108,11 +108,11 @@ class Channel(Generic[T]):
             ChannelClosedError: the channel is closed and empty.
             BrokenError: there is no sender left, or the channel's node is lost.
         """
-        if self._receiver is None and not self._plain:
+        if self._receiver is None and not self._uses_basic_receive:
             try:
                 self._receiver = await Receiver.at(self.capability)
             except (UnimplementedError, FailedError):
-                self._plain = True  # a Go middleware channel, or one behind a membrane
+                self._uses_basic_receive = True  # a Go middleware channel, or one behind a membrane
         if self._receiver is not None:
             value = await self._receiver.next(self._read)
             if value is None:
@@ -176,7 +176,7 @@ class Channel(Generic[T]):
         return Channel(self.capability.new_send_closer().send_closer, self.kind)
 
     # --- values ---
-    def _checked(self, value: Any) -> Any:
+    def _check_value_type(self, value: Any) -> Any:
         kind: Any = self.kind
         if issubclass(kind, Client):
             return value  # anything but a capability is rejected during serialization
@@ -235,7 +235,7 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
     """
     if not cases:
         raise LocalError("select needs at least one case")
-    wanted = [_case(case) for case in cases]
+    wanted = [_case_fields(case) for case in cases]
     first = cases[0] if isinstance(cases[0], Channel) else cases[0][0]
     call = Selectable(hook_of(first.capability)).select(cases=wanted, poll=not wait)
     try:
@@ -247,7 +247,7 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
         receivers = [case for case in cases if isinstance(case, Channel)]
         if len(receivers) < len(cases) or not wait:
             raise LocalError(
-                "a select across nodes can only receive, and must wait: create the channels on one node"
+                "cannot send or poll in a select across nodes: create the channels on one node"
             ) from None
         return await _receive_first(receivers)
     if answer.none:
@@ -255,17 +255,17 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
     chosen = cases[answer.index]
     if isinstance(chosen, tuple):
         return Selected(answer.index, None, answer.open)
-    return _selected(answer.index, chosen, answer)
+    return _select_result(answer.index, chosen, answer)
 
 
-def _case(case: Channel[Any] | tuple[Channel[Any], Any]) -> Any:
+def _case_fields(case: Channel[Any] | tuple[Channel[Any], Any]) -> Any:
     if isinstance(case, Channel):
         return {"channel": {"receive": case.capability}}
     channel, value = case
-    return {"channel": {"send": channel.capability}, "value": channel._checked(value)}  # noqa: SLF001 - of this file
+    return {"channel": {"send": channel.capability}, "value": channel._check_value_type(value)}  # noqa: SLF001 - of this file
 
 
-def _selected(index: int, channel: Channel[Any], answer: Any) -> Selected:
+def _select_result(index: int, channel: Channel[Any], answer: Any) -> Selected:
     if not answer.open:
         return Selected(index, None, open=False)
     value = channel._read(answer.value)  # noqa: SLF001 - of this file
@@ -280,7 +280,7 @@ async def _receive_first(channels: Sequence[Channel[Any]]) -> Selected:
         done, _ = await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)
         chosen = random.choice(list(done))  # noqa: S311 - for fairness
         index = calls.pop(chosen)
-        return _selected(index, channels[index], chosen.result())
+        return _select_result(index, channels[index], chosen.result())
     finally:
         for call in calls:
             call.cancel()

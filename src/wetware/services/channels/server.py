@@ -56,9 +56,9 @@ K = TypeVar("K")
 CHANNELS: Final = "channels"
 """The name of the channel factory in sessions, and of its grant in policies."""
 
-_OPEN: Final = "channels"
-_NODE_LIMITS: Final = {_OPEN: 16_384, CALLS: 65_536, BYTES: 256 << 20}
-_ACCOUNT_LIMITS: Final = {_OPEN: 1024, CALLS: 8192, BYTES: 32 << 20}
+_CHANNEL_QUOTA: Final = "channels"
+_NODE_LIMITS: Final = {_CHANNEL_QUOTA: 16_384, CALLS: 65_536, BYTES: 256 << 20}
+_ACCOUNT_LIMITS: Final = {_CHANNEL_QUOTA: 1024, CALLS: 8192, BYTES: 32 << 20}
 MAX_CAPACITY: Final = 1 << 20
 MAX_CASES: Final = 256
 CLOSED: Final = "the channel is closed"
@@ -73,21 +73,21 @@ class NodeChannels(Generic[K]):
 
     def __init__(self) -> None:
         self.quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
-        self._makers: weakref.WeakSet[ChannelsServer] = weakref.WeakSet()
-        self._made: weakref.WeakKeyDictionary[_Host, object] = weakref.WeakKeyDictionary()
+        self._factories: weakref.WeakSet[ChannelsServer] = weakref.WeakSet()
+        self._channel_owners: weakref.WeakKeyDictionary[_SharedChannel, object] = weakref.WeakKeyDictionary()
 
     def maker(self, account: K) -> ChannelsServer:
         """Return the capability with which an account creates channels."""
-        maker = ChannelsServer(account, self.quotas.of(account), self._made)
-        self._makers.add(maker)
+        maker = ChannelsServer(account, self.quotas.of(account), self._channel_owners)
+        self._factories.add(maker)
         return maker
 
     def revoke(self, account: K, why: str) -> None:
-        """End an account's channels, and refuse to create more for its sessions."""
-        for maker in list(self._makers):
+        """Shut down an account's channels, and prevent the account's sessions from creating new ones."""
+        for maker in list(self._factories):
             if maker.account == account:
                 maker.revoked = why
-        for host, owner in list(self._made.items()):
+        for host, owner in list(self._channel_owners.items()):
             if owner == account:
                 resolve_outcomes(host.channel.no_receivers())
 
@@ -100,19 +100,21 @@ class ChannelsServer(Channels_Server):
         revoked: why the account's access was revoked; empty if it was not.
     """
 
-    __slots__ = ("_made", "_quota", "account", "revoked")
+    __slots__ = ("_channel_owners", "_quota", "account", "revoked")
 
-    def __init__(self, account: object, quota: Quota, made: weakref.WeakKeyDictionary[_Host, object]) -> None:
+    def __init__(
+        self, account: object, quota: Quota, made: weakref.WeakKeyDictionary[_SharedChannel, object]
+    ) -> None:
         self.account = account
         self.revoked = ""
         self._quota = quota
-        self._made = made
+        self._channel_owners = made
 
     async def make(self, *, capacity: int, context: Any) -> Any:
         if self.revoked:
             raise FailedError(self.revoked)
         channel = new_channel(capacity, self._quota)
-        self._made[channel.host] = self.account
+        self._channel_owners[channel.host] = self.account
         return {"channel": channel}
 
 
@@ -135,11 +137,11 @@ def new_channel(capacity: int = 0, quota: Quota | None = None) -> ChanHandle:
             allowed=MAX_CAPACITY,
         )
     quota = Quota(_ACCOUNT_LIMITS) if quota is None else quota
-    quota.take(_OPEN)
-    return ChanHandle(_Host(Channel(capacity, quota), quota))
+    quota.take(_CHANNEL_QUOTA)
+    return ChanHandle(_SharedChannel(Channel(capacity, quota), quota))
 
 
-class _Host:
+class _SharedChannel:
     """A channel, and the reference counts of its handles."""
 
     __slots__ = ("__weakref__", "_quota", "channel", "receivers", "senders")
@@ -151,7 +153,7 @@ class _Host:
         self._quota = quota
 
     def held(self, *, sends: int, receives: int) -> None:
-        """Change the number of handles that can send or close, and of those that can receive."""
+        """Adjust the reference counts of the sending (or closing) handles and of the receiving handles."""
         self.senders += sends
         self.receivers += receives
         if sends < 0 and not self.senders:
@@ -159,7 +161,7 @@ class _Host:
         if receives < 0 and not self.receivers:
             resolve_outcomes(self.channel.no_receivers())
         if not self.senders and not self.receivers:
-            self._quota.add(_OPEN, -1)
+            self._quota.add(_CHANNEL_QUOTA, -1)
 
 
 def resolve_outcomes(outcomes: Sequence[Outcome]) -> None:
@@ -223,7 +225,7 @@ def _copy_value(value: AnyPointerReader) -> tuple[Receiving_NextResults_Builder,
     return made, sum(map(len, made._m.segments_for_sending()))  # noqa: SLF001 - the root of its message
 
 
-def _sending(host: _Host, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
+def _send_case(host: _SharedChannel, value: AnyPointerReader) -> Case[Receiving_NextResults_Builder]:
     return Case(host.channel, *_copy_value(value))
 
 
@@ -258,13 +260,13 @@ class _ReceivingServer(Receiving_Server):
     async def next(self, *, number: int, accepted: Sequence[int], context: Any) -> Any:
         self._accept(accepted)
         if number in self._items:
-            raise LocalError(f"the number {number} is in use: accept or reject its value first")
+            raise LocalError(f"the receive number {number} is in use: accept or reject its value first")
         item = (await run(Case(self._channel))).item
         if item is None:
             return {}
         if number in self._items:  # two concurrent calls have chosen the same number
             resolve_outcomes(self._channel.give_back(item))
-            raise LocalError(f"the number {number} is in use by a concurrent call")
+            raise LocalError(f"the receive number {number} is in use by a concurrent call")
         self._items[number] = item
         return item.value
 
@@ -299,7 +301,7 @@ async def _wait_resolved(capability: Client) -> None:
 
 
 # --- operations of handles ---
-class _Selects:
+class _SelectMixin:
     """Implements `select` for every handle that can send or receive."""
 
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: Any) -> Any:
@@ -314,8 +316,10 @@ class _Selects:
             if not isinstance(handle, _Handle):
                 raise UnimplementedError("a channel of this select is on another host")
             if ("send" if sends else "receive") not in handle.rights:
-                raise LocalError(f"a case of this select has no right to {'send' if sends else 'receive'}")
-            wanted.append(_sending(handle.host, case.value) if sends else Case(handle.host.channel))
+                raise LocalError(
+                    f"a channel handle in this select is not allowed to {'send' if sends else 'receive'}"
+                )
+            wanted.append(_send_case(handle.host, case.value) if sends else Case(handle.host.channel))
         outcome = await run(*random.sample(wanted, len(wanted)), poll=poll)
         if outcome is None:
             return {"none": True}
@@ -326,15 +330,15 @@ class _Selects:
         return {"index": index, "value": value, "open": True, "delivery": _Delivery(outcome.item)}
 
 
-class _Sends(_Selects):
-    host: _Host
+class _SendMixin(_SelectMixin):
+    host: _SharedChannel
 
     async def send(self, *, value: AnyPointerReader, context: Any) -> Any:
-        await run(_sending(self.host, value))
+        await run(_send_case(self.host, value))
 
 
-class _Receives(_Selects):
-    host: _Host
+class _ReceiveMixin(_SelectMixin):
+    host: _SharedChannel
 
     async def recv(self, *, context: Any) -> Any:
         outcome = await run(Case(self.host.channel))
@@ -351,8 +355,8 @@ class _Receives(_Selects):
         return {"receiving": _ReceivingServer(self.host.channel)}
 
 
-class _Closes:
-    host: _Host
+class _CloseMixin:
+    host: _SharedChannel
 
     async def close(self, *, context: Any) -> Any:
         resolve_outcomes(self.host.channel.close())
@@ -365,34 +369,34 @@ class _Handle:
     HANDOFF: ClassVar[bool | None] = True
     rights: ClassVar[frozenset[str]] = frozenset()
 
-    def __init__(self, host: _Host) -> None:
+    def __init__(self, host: _SharedChannel) -> None:
         self.host = host
-        self._held(1)
+        self._adjust_refcount(1)
 
-    def _held(self, sign: int) -> None:
+    def _adjust_refcount(self, sign: int) -> None:
         sends = not self.rights.isdisjoint({"send", "close"})
         self.host.held(sends=sign * sends, receives=sign * ("receive" in self.rights))
 
     def released(self) -> None:
         """Called when the last reference to this handle is gone."""
-        self._held(-1)
+        self._adjust_refcount(-1)
 
 
-class _SenderHandle(_Handle, _Sends, Sender_Server):
+class _SenderHandle(_Handle, _SendMixin, Sender_Server):
     rights = frozenset({"send"})
     METHODS: ClassVar = {**Sender_Server.METHODS, **Selectable_Server.METHODS}
 
 
-class _CloserHandle(_Handle, _Closes, Closer_Server):
+class _CloserHandle(_Handle, _CloseMixin, Closer_Server):
     rights = frozenset({"close"})
 
 
-class _ReceiverHandle(_Handle, _Receives, Recver_Server):
+class _ReceiverHandle(_Handle, _ReceiveMixin, Recver_Server):
     rights = frozenset({"receive"})
     METHODS: ClassVar = {**Recver_Server.METHODS, **Receivable_Server.METHODS, **Selectable_Server.METHODS}
 
 
-class _SendsAndCloses(_Sends, _Closes):
+class _SendCloseMixin(_SendMixin, _CloseMixin):
     async def new_sender(self, *, context: Any) -> Any:
         return {"sender": _SenderHandle(self.host)}
 
@@ -400,12 +404,12 @@ class _SendsAndCloses(_Sends, _Closes):
         return {"closer": _CloserHandle(self.host)}
 
 
-class _SendCloserHandle(_Handle, _SendsAndCloses, SendCloser_Server):
+class _SendCloserHandle(_Handle, _SendCloseMixin, SendCloser_Server):
     rights = frozenset({"send", "close"})
     METHODS: ClassVar = {**SendCloser_Server.METHODS, **Selectable_Server.METHODS}
 
 
-class ChanHandle(_Handle, _SendsAndCloses, _Receives, Chan_Server):
+class ChanHandle(_Handle, _SendCloseMixin, _ReceiveMixin, Chan_Server):
     """A handle with all rights."""
 
     rights = frozenset({"send", "close", "receive"})

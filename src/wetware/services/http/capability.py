@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from wetware.schema.http_capnp import Requester_Header, Requester_Request
     from wetware.services.http.core.requests import Headers
-    from wetware.services.http.exchange import Head
+    from wetware.services.http.exchange import ResponseHeaders
     from wetware.services.http.sender import Sender
 
 __all__ = ["Http", "RequesterServer"]
@@ -65,16 +65,18 @@ class RequesterServer(Requester_Server):
         self._permission = permission
 
     def revoke(self, why: str = "the capability was revoked") -> None:
-        """Revoke this capability and those narrowed from it, and cancel their requests in progress."""
+        """Revoke this capability and all capabilities narrowed from it, and cancel their pending requests."""
         self._permission.scope.revoke(why)
 
     async def get(self, *, url: str, context: Any) -> Any:
-        return await self._whole(Request("GET", parse_url(url)))
+        return await self._fetch_whole_response(Request("GET", parse_url(url)))
 
     async def post(self, *, url: str, headers: Sequence[Requester_Header], body: Any, context: Any) -> Any:
-        return await self._whole(Request("POST", parse_url(url), _pairs(headers), bytes(body)))
+        return await self._fetch_whole_response(
+            Request("POST", parse_url(url), _header_pairs(headers), bytes(body))
+        )
 
-    async def _whole(self, request: Request) -> Any:
+    async def _fetch_whole_response(self, request: Request) -> Any:
         exchange = self._sender().begin(self._permission, request, DEFAULT_REDIRECTS)
         try:
             head = await exchange.head()
@@ -92,7 +94,7 @@ class RequesterServer(Requester_Server):
                     )
         finally:
             exchange.cancel()
-        return {"response": {**_fields(head), "body": b"".join(pieces)}}
+        return {"response": {**_response_fields(head), "body": b"".join(pieces)}}
 
     async def request(self, *, request: Requester_Request, context: Any) -> Any:
         try:
@@ -111,7 +113,7 @@ class RequesterServer(Requester_Server):
         asked = Request(
             request.method,
             parse_url(request.url),
-            _pairs(request.headers),
+            _header_pairs(request.headers),
             bytes(request.body),
             streamed=source is not None,
         )
@@ -124,7 +126,7 @@ class RequesterServer(Requester_Server):
         )
         head = await exchange.head()
         body = exchange.body
-        response = {**_fields(head), "body": body.take(MAX_INLINE_BODY_BYTES)}
+        response = {**_response_fields(head), "body": body.take(MAX_INLINE_BODY_BYTES)}
         if len(body) or not body.is_complete:
             response["rest"] = SourceServer(body, exchange.cancel)
         return {"response": response}
@@ -160,7 +162,7 @@ class Http(RequesterServer):
         LocalError: an argument is invalid.
     """
 
-    __slots__ = ("_made", "_making", "granted")
+    __slots__ = ("_cached_sender", "_making", "granted")
 
     def __init__(
         self,
@@ -184,59 +186,59 @@ class Http(RequesterServer):
         added.check(granted)
         allowance = Allowance(requests, "requests")
         scope = Scope(granted)
-        self._made: Sender | None = None
+        self._cached_sender: Sender | None = None
 
         def make() -> Sender:
-            from wetware.services.http.exchange import Bounds
+            from wetware.services.http.exchange import RequestLimits
             from wetware.services.http.sender import Sender
 
-            if self._made is None:
-                bounds = Bounds(seconds, request_bytes, response_bytes)
-                self._made = Sender(scope, bounds, connections, dialer or Dialer(), tls, allowance)
-            return self._made
+            if self._cached_sender is None:
+                bounds = RequestLimits(seconds, request_bytes, response_bytes)
+                self._cached_sender = Sender(scope, bounds, connections, dialer or Dialer(), tls, allowance)
+            return self._cached_sender
 
         super().__init__(make, Permission(scope, checked_methods(methods), added))
 
     def lent(self) -> RequesterServer:
         """Return an equivalent capability for another holder, which can be revoked separately."""
-        return _Lent(self)
+        return _RevocableRequester(self)
 
     def released(self) -> None:
         """Close the connections once they are idle. Called when the capability has no holders left."""
-        if self._made is not None:
-            self._made.rest()
+        if self._cached_sender is not None:
+            self._cached_sender.rest()
 
 
-class _Lent(RequesterServer):
-    """The capability of one of several holders of a grant."""
+class _RevocableRequester(RequesterServer):
+    """One holder's separately revocable copy of an `Http` capability."""
 
-    __slots__ = ("_lender",)
+    __slots__ = ("_parent_grant",)
 
     def __init__(self, lender: Http) -> None:
         current = lender._permission  # noqa: SLF001 - of this file
         permission = Permission(current.scope.narrowed(()), current.methods, current.secrets)
         super().__init__(lender._sender, permission)  # noqa: SLF001
-        self._lender = lender
+        self._parent_grant = lender
 
     def add(self, secrets: Mapping[str, Mapping[str, str]]) -> None:
         """Add secret headers for this holder only. Raises `LocalError` if they are invalid, like `Http`."""
         current = self._permission
         added = Secrets(secrets, current.secrets)
-        added.check(self._lender.granted)
+        added.check(self._parent_grant.granted)
         self._permission = Permission(current.scope, current.methods, added)
 
     def released(self) -> None:
         """Close the grant's idle connections when this holder goes away. Other holders reconnect."""
-        self._lender.released()
+        self._parent_grant.released()
 
 
-def _pairs(headers: Sequence[Requester_Header]) -> Headers:
+def _header_pairs(headers: Sequence[Requester_Header]) -> Headers:
     return tuple(
         (header.key, as_text(bytes(header.raw)) if header.raw else header.value) for header in headers
     )
 
 
-def _fields(head: Head) -> dict[str, Any]:
+def _response_fields(head: ResponseHeaders) -> dict[str, Any]:
     return {
         "status": head.status,
         "headers": [header_fields(key, as_bytes(value)) for key, value in head.headers],

@@ -41,8 +41,8 @@ class Connection(asyncio.Protocol):
         "_error",
         "_paused",
         "_received",
+        "_server_name",
         "_transport",
-        "_where",
         "_writable",
         "idle_since",
         "is_open",
@@ -51,7 +51,7 @@ class Connection(asyncio.Protocol):
     )
 
     def __init__(self, where: str) -> None:
-        self._where = where
+        self._server_name = where
         self._transport: asyncio.Transport | None = None
         self._error: WetwareError | None = None
         self._received: asyncio.Future[None] | None = None  # resolved when more of the response arrives
@@ -93,7 +93,7 @@ class Connection(asyncio.Protocol):
             BrokenError: the connection was lost.
         """
         while not self.response.status:
-            await self._more()
+            await self._wait_for_data()
         return self.response
 
     async def read(self) -> bytes:
@@ -102,14 +102,14 @@ class Connection(asyncio.Protocol):
         while not response.size:
             if response.complete:
                 return b""
-            await self._more()
+            await self._wait_for_data()
         content = response.take()
         if self._paused:
             self._paused = False
             cast("asyncio.Transport", self._transport).resume_reading()
         return content
 
-    async def _more(self) -> None:
+    async def _wait_for_data(self) -> None:
         if self._error is not None:
             raise self._error
         self._received = asyncio.get_running_loop().create_future()
@@ -156,7 +156,7 @@ class Connection(asyncio.Protocol):
         try:
             response.feed(data)
         except ResponseSyntaxError as problem:
-            self._fail(RemoteError(f"{self._where} sent an invalid HTTP response: {problem}"))
+            self._fail(RemoteError(f"{self._server_name} sent an invalid HTTP response: {problem}"))
             return
         if response.size >= MAX_BUFFERED_BYTES and not self._paused:
             self._paused = True
@@ -178,7 +178,7 @@ class Connection(asyncio.Protocol):
         self.is_open = False
         if not self.response.finish(lost=exc is not None or not self._ended) and self._error is None:
             why = exc or "it was closed before the response was complete"
-            self._error = BrokenError(f"the connection to {self._where} was lost: {why}")
+            self._error = BrokenError(f"the connection to {self._server_name} was lost: {why}")
         self._wake_reader()
         self.resume_writing()
 

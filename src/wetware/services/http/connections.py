@@ -33,7 +33,7 @@ __all__ = ["Pool"]
 IDLE_SECONDS: Final = 15.0
 
 
-def _trusted() -> ssl.SSLContext:
+def _default_tls_context() -> ssl.SSLContext:
     """Return a TLS context that trusts the system's certificate authorities, or certifi's if it has none."""
     context = ssl.create_default_context()
     paths = ssl.get_default_verify_paths()
@@ -54,7 +54,7 @@ class Pool:
         tls: the context with the trusted certificate authorities; by default the system's.
     """
 
-    __slots__ = ("_dialer", "_find", "_idle", "_max_connections", "_open", "_slots", "_tls")
+    __slots__ = ("_dialer", "_find_route", "_idle", "_max_connections", "_open_count", "_slots", "_tls")
 
     def __init__(
         self,
@@ -64,13 +64,13 @@ class Pool:
         tls: ssl.SSLContext | None,
     ) -> None:
         self._dialer = dialer
-        self._find = find
+        self._find_route = find
         self._max_connections = max_connections
         self._slots = asyncio.Semaphore(
             max_connections
         )  # held by each request that uses or opens a connection
         self._tls = tls
-        self._open = 0  # includes connections that are still being opened
+        self._open_count = 0  # includes connections that are still being opened
         # values are origins; least recently used first
         self._idle: dict[Connection, tuple[str, str, int]] = {}
 
@@ -88,7 +88,7 @@ class Pool:
         """
         await self._slots.acquire()
         try:
-            return (None if fresh else self._take_idle(url.origin)) or await self._opened(url)
+            return (None if fresh else self._take_idle(url.origin)) or await self._open_connection(url)
         except BaseException:
             self._slots.release()
             raise
@@ -114,26 +114,26 @@ class Pool:
             self._drop(connection)
         return None
 
-    async def _opened(self, url: Url) -> Connection:
-        if self._open >= self._max_connections:
+    async def _open_connection(self, url: Url) -> Connection:
+        if self._open_count >= self._max_connections:
             # An idle connection must exist: this request holds a slot, so fewer than the maximum are in use.
             self._drop(next(iter(self._idle)))
-        self._open += 1
+        self._open_count += 1
         try:
             return await self._connect(url)
         except BaseException:
-            self._open -= 1
+            self._open_count -= 1
             raise
 
     async def _connect(self, url: Url) -> Connection:
-        opened = await self._dialer.open(self._find(url.host, url.port))
+        opened = await self._dialer.open(self._find_route(url.host, url.port))
         connection = Connection(url.authority)
         connect = partial(asyncio.get_running_loop().create_connection, lambda: connection, sock=opened)
         try:
             if url.scheme == "http":
                 await connect()
             else:
-                await connect(ssl=await self._trust(), server_hostname=url.host)
+                await connect(ssl=await self._tls_context(), server_hostname=url.host)
         except (OSError, ssl.SSLError) as error:
             opened.close()
             why = getattr(error, "verify_message", "") or getattr(error, "reason", "") or error.strerror
@@ -144,9 +144,9 @@ class Pool:
             raise
         return connection
 
-    async def _trust(self) -> ssl.SSLContext:
+    async def _tls_context(self) -> ssl.SSLContext:
         if self._tls is None:
-            self._tls = await asyncio.to_thread(_trusted)
+            self._tls = await asyncio.to_thread(_default_tls_context)
         self._tls.set_alpn_protocols(["http/1.1"])
         return self._tls
 
@@ -155,7 +155,7 @@ class Pool:
         self._close(connection)
 
     def _close(self, connection: Connection) -> None:
-        self._open -= 1
+        self._open_count -= 1
         connection.cut()
 
     def close(self) -> None:

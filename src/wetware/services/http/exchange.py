@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, InternalError, LimitError, LocalError, WetwareError
 from wetware.services.http.core.requests import (
-    REPEATABLE,
+    IDEMPOTENT_METHODS,
     body_length,
-    redirected,
+    outgoing_headers,
+    redirect_request,
     request_head,
-    sent_headers,
 )
 from wetware.services.http.core.unpacking import Gunzip
 from wetware.services.http.core.values import as_text
@@ -39,14 +39,14 @@ if TYPE_CHECKING:
     from wetware.services.http.connections import Pool
     from wetware.services.http.core.requests import Headers, Request
 
-__all__ = ["Bounds", "Exchange", "Head"]
+__all__ = ["Exchange", "RequestLimits", "ResponseHeaders"]
 
 CHUNK_BYTES: Final = 64 << 10
 _COMPRESSION_HEADERS: Final = frozenset({"content-encoding", "content-length"})
 
 
 @dataclass(frozen=True, slots=True)
-class Bounds:
+class RequestLimits:
     """The limits of one request.
 
     Attributes:
@@ -61,7 +61,7 @@ class Bounds:
 
 
 @dataclass(frozen=True, slots=True)
-class Head:
+class ResponseHeaders:
     """A response's status and headers, and its final URL after redirects."""
 
     status: int
@@ -93,7 +93,7 @@ class Exchange:
         request: Request,
         permit: Callable[[Request], Headers],
         redirects: int,
-        bounds: Bounds,
+        bounds: RequestLimits,
         source: ByteSource | None,
         ended: Callable[[Exchange], object],
     ) -> None:
@@ -102,12 +102,12 @@ class Exchange:
         self._permit = permit
         self._bounds = bounds
         self._source = source
-        self._head: asyncio.Future[Head] = loop.create_future()
+        self._head: asyncio.Future[ResponseHeaders] = loop.create_future()
         self.body = ByteBuffer()
         self._task: asyncio.Task[None] | None = loop.create_task(self._run(request, redirects))
         self._task.add_done_callback(lambda _: self._ended(ended))
 
-    async def head(self) -> Head:
+    async def head(self) -> ResponseHeaders:
         """Wait for the response's status and headers. Raises the request's error if it failed."""
         try:
             return await asyncio.shield(self._head)
@@ -158,10 +158,10 @@ class Exchange:
 
     async def _send(self, request: Request, redirects: int) -> Request | None:
         """Send a request and deliver its response. If it is redirected, return the next request instead."""
-        headers, unpacks = sent_headers(request, self._permit(request))
+        headers, unpacks = outgoing_headers(request, self._permit(request))
         head = request_head(request, headers)
         promised = body_length(headers) if request.streamed else None
-        is_repeatable = request.method in REPEATABLE and not request.streamed
+        is_repeatable = request.method in IDEMPOTENT_METHODS and not request.streamed
         again = False
         while True:
             connection = await self._pool.take(request.url, fresh=again)
@@ -173,7 +173,7 @@ class Exchange:
                     # The upload was cut short, so the server would take the next request for the rest of the
                     # body.
                     connection.response.persistent = False
-                return await self._answer(connection, request, redirects, unpacks=unpacks)
+                return await self._deliver_response(connection, request, redirects, unpacks=unpacks)
             except (
                 BrokenError
             ):  # the server may have closed an idle connection: retry once (RFC 9112, section 9.3.1)
@@ -182,7 +182,7 @@ class Exchange:
             finally:
                 self._pool.give_back(connection, request.url)
 
-    async def _answer(
+    async def _deliver_response(
         self, connection: Connection, request: Request, redirects: int, *, unpacks: bool
     ) -> Request | None:
         """Deliver the response. If it is a redirect to follow, return the next request instead."""
@@ -190,13 +190,13 @@ class Exchange:
         received = tuple((name.decode("latin-1"), as_text(value)) for name, value in response.headers)
         if redirects > 0:
             location = next((value for name, value in received if name.lower() == "location"), None)
-            following = redirected(request, response.status, location)
+            following = redirect_request(request, response.status, location)
             if following is not None:
                 return following
         packed = unpacks and _is_gzip(received)
         if packed:
             received = tuple(pair for pair in received if pair[0].lower() not in _COMPRESSION_HEADERS)
-        self._head.set_result(Head(response.status, received, str(request.url)))
+        self._head.set_result(ResponseHeaders(response.status, received, str(request.url)))
         await self._receive(connection, Gunzip() if packed else None)
         return None
 
@@ -228,7 +228,7 @@ class Exchange:
         while content := bytes((await self._source.pull(limit=CHUNK_BYTES)).content):
             sent += len(content)
             if sent > self._bounds.sent:
-                raise too_large(sent, self._bounds.sent)
+                raise body_too_large_error(sent, self._bounds.sent)
             if length is not None and sent > length:
                 break
             if not await connection.write(
@@ -240,7 +240,7 @@ class Exchange:
         return length is not None or await connection.write(b"0\r\n\r\n")
 
 
-def too_large(size: int, limit_bytes: int) -> LimitError:
+def body_too_large_error(size: int, limit_bytes: int) -> LimitError:
     """Return the error for a request body that exceeds the grant's limit."""
     return LimitError(
         f"the request body is larger than the granted limit of {limit_bytes} bytes",

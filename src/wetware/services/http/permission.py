@@ -15,7 +15,13 @@ if TYPE_CHECKING:
 
 __all__ = ["Permission", "status_of"]
 
-_LIMITS: Final = {"granted": 403, "request-bytes": 413, "headers": 431, "requests": 503, "seconds": 504}
+_STATUS_BY_LIMIT: Final = {
+    "granted": 403,
+    "request-bytes": 413,
+    "headers": 431,
+    "requests": 503,
+    "seconds": 504,
+}
 
 
 def status_of(error: WetwareError) -> int:
@@ -26,7 +32,7 @@ def status_of(error: WetwareError) -> int:
     if isinstance(error, NotPermittedError | FailedError):  # FailedError means that the grant was revoked
         return 403
     if isinstance(error, LimitError):
-        return _LIMITS.get(error.limit, 502)
+        return _STATUS_BY_LIMIT.get(error.limit, 502)
     return 400 if isinstance(error, LocalError) else 502
 
 

@@ -40,13 +40,13 @@ CHUNK_BYTES: Final = 64 << 10
 MAX_INLINE_BODY_BYTES: Final = 1 << 20
 """The maximum size of a body that is sent inline with its request. Larger bodies are streamed."""
 _REASONS: Final = {status.value: status.phrase.encode() for status in HTTPStatus}
-_HOPS: Final = frozenset(
+_HOP_BY_HOP_HEADERS: Final = frozenset(
     {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"}
 )
 
 
 class _Body(ByteSource_Server):
-    """The body of a request: the part that was read already, then the rest."""
+    """A streamed request body. It yields the buffered bytes first, and then reads from the guest."""
 
     __slots__ = ("_guest", "_waiting")
 
@@ -127,7 +127,7 @@ async def serve(
                 scheme = "https"
                 continue
             begun()
-            await _answer(guest, requester, request, base(scheme))
+            await _proxy_request(guest, requester, request, base(scheme))
             if guest.state.our_state is not h11.DONE or guest.state.their_state is not h11.DONE:
                 return
             guest.state.start_next_cycle()
@@ -145,11 +145,11 @@ def _wants_tls(request: h11.Request) -> bool:
 def _end_to_end_headers(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
     """Return the headers without hop-by-hop headers (RFC 9110, section 7.6.1)."""
     named = b",".join(value for name, value in headers if name.lower() == b"connection").lower()
-    hops = _HOPS | {word.strip() for word in named.split(b",")}
+    hops = _HOP_BY_HOP_HEADERS | {word.strip() for word in named.split(b",")}
     return [(name, value) for name, value in headers if name.lower() not in hops]
 
 
-async def _answer(guest: _Guest, requester: Requester, request: h11.Request, base: str) -> None:
+async def _proxy_request(guest: _Guest, requester: Requester, request: h11.Request, base: str) -> None:
     target = request.target.decode("latin-1")
     body = bytearray()
     source = None

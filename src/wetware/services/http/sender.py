@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError
 from wetware.services.http.connections import Pool
-from wetware.services.http.exchange import Bounds, Exchange, too_large
+from wetware.services.http.exchange import Exchange, RequestLimits, body_too_large_error
 
 if TYPE_CHECKING:
     import ssl
@@ -25,7 +25,7 @@ MAX_PENDING_REQUESTS: Final = 1024
 
 
 class Sender:
-    """The connections and requests of a grant, shared by all its holders.
+    """Sends the HTTP requests of one grant, over connections that all holders of the grant share.
 
     Args:
         scope: the grant's root scope, which determines connection routes.
@@ -41,7 +41,7 @@ class Sender:
     def __init__(
         self,
         scope: Scope,
-        bounds: Bounds,
+        bounds: RequestLimits,
         connections: int,
         dialer: Dialer,
         tls: ssl.SSLContext | None,
@@ -78,7 +78,7 @@ class Sender:
         """
         bounds = self.bounds
         if len(request.body) > bounds.sent:
-            raise too_large(len(request.body), bounds.sent)
+            raise body_too_large_error(len(request.body), bounds.sent)
         if len(self._exchanges) >= MAX_PENDING_REQUESTS:
             raise LimitError(
                 f"too many requests in progress (maximum {MAX_PENDING_REQUESTS}): wait for some to finish",
@@ -89,7 +89,7 @@ class Sender:
         permission.check(request)  # fail now, rather than after waiting for a connection
         self._allowance.take()
         if 0 < seconds < bounds.seconds:
-            bounds = Bounds(seconds, bounds.sent, bounds.received)
+            bounds = RequestLimits(seconds, bounds.sent, bounds.received)
 
         def ended(exchange: Exchange) -> None:
             self._exchanges.discard(exchange)

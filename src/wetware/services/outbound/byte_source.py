@@ -33,14 +33,14 @@ class ByteBuffer:
         ended: whether the writer has ended, so that only the buffered bytes are left.
     """
 
-    __slots__ = ("_bytes", "_error", "_order", "_readable", "_writable", "ended")
+    __slots__ = ("_bytes", "_error", "_read_lock", "_readable", "_writable", "ended")
 
     def __init__(self) -> None:
         self._bytes = bytearray()
         self._error: Exception | None = None
         self._readable = asyncio.Event()
         self._writable = asyncio.Event()
-        self._order = asyncio.Lock()
+        self._read_lock = asyncio.Lock()
         self.ended = False
 
     @property
@@ -74,7 +74,7 @@ class ByteBuffer:
 
     async def get(self, limit: int) -> bytes:
         """Wait for data and return up to `limit` bytes, or b"" at EOF. Raises the error passed to `end`."""
-        async with self._order:
+        async with self._read_lock:
             while not self._bytes and not self.ended:
                 self._readable.clear()
                 await self._readable.wait()

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.cluster.net.happy_eyeballs import race
 from wetware.errors import BrokenError, RemoteError
-from wetware.services.outbound.core.destinations import permitted
+from wetware.services.outbound.core.destinations import permitted_addresses
 
 if TYPE_CHECKING:
     from wetware.errors import WetwareError
@@ -44,7 +44,7 @@ async def _resolve(host: str, port: int) -> list[str]:
     try:
         found = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except OSError as error:
-        raise RemoteError(f"{host} was not found: {error.strerror or error}") from None
+        raise RemoteError(f"the host {host} was not found: {error.strerror or error}") from None
     return [str(address[0]) for *_, address in found]
 
 
@@ -127,7 +127,9 @@ class Dialer:
             async with asyncio.timeout(seconds):
                 addresses = list(route.addresses)
                 if not addresses:
-                    addresses = permitted(route, await self._resolve(route.host, route.port), self._is_own)
+                    addresses = permitted_addresses(
+                        route, await self._resolve(route.host, route.port), self._is_own
+                    )
                 found = await race(
                     [partial(attempt, address) for address in _interleave(addresses)[:MAX_ADDRESSES]],
                     discard=socket.socket.close,

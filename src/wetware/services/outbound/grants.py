@@ -1,4 +1,4 @@
-"""Grants of network access: as arguments of a spawn, in a session, and for accounts."""
+"""Builds the `http` and `tcp` capabilities for spawned processes and for accounts."""
 
 from __future__ import annotations
 
@@ -48,15 +48,15 @@ def with_network(
     if http is not None:
         from wetware.services.http.capability import Http
 
-        held[HTTP] = _made(http, Http)
+        held[HTTP] = _as_network_capability(http, Http)
     if tcp is not None:
         from wetware.services.tcp.capability import Tcp
 
-        held[TCP] = _made(tcp, Tcp)
+        held[TCP] = _as_network_capability(tcp, Tcp)
     return held
 
 
-def _made(given: Any, kind: type[Http | Tcp]) -> Client | Server:
+def _as_network_capability(given: Any, kind: type[Http | Tcp]) -> Client | Server:
     """Create a grant from a list of hosts, or return an existing (possibly leashed) capability."""
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
@@ -94,7 +94,7 @@ class AccountNetwork(Generic[K]):
 
     def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: Lendable) -> None:
         self._granted: dict[str, Any] = {**with_network(None, http, tcp), **others}
-        self._lent: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
+        self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
 
     def makers(self) -> dict[str, Callable[[K], Server]]:
         """Return a factory for each capability name, which creates that capability for an account."""
@@ -102,11 +102,11 @@ class AccountNetwork(Generic[K]):
 
     def _lend(self, server: Lendable, account: K) -> Server:
         lent: Server = server.lent()
-        self._lent[lent] = account
+        self._account_by_capability[lent] = account
         return lent
 
     def revoke(self, account: K, why: str) -> None:
         """Close an account's connections and revoke its network capabilities."""
-        for lent, holder in list(self._lent.items()):
+        for lent, holder in list(self._account_by_capability.items()):
             if holder == account:
                 lent.revoke(why)

@@ -35,12 +35,12 @@ class Scope:
         above: the scope that this one narrows.
     """
 
-    __slots__ = ("_above", "_allowed", "_open", "_revoked")
+    __slots__ = ("_allowed", "_close_callbacks", "_parent", "_revoked")
 
     def __init__(self, allowed: AllowList | None, above: Scope | None = None) -> None:
         self._allowed = allowed
-        self._above = above
-        self._open: set[Callable[[], object]] = set()
+        self._parent = above
+        self._close_callbacks: set[Callable[[], object]] = set()
         self._revoked = ""
 
     def narrowed(self, hosts: Iterable[str], ports: Iterable[int] = ()) -> Self:
@@ -66,7 +66,7 @@ class Scope:
             FailedError: the scope was revoked.
         """
         self.check()
-        route = None if self._above is None else self._above.find(host, port)
+        route = None if self._parent is None else self._parent.find(host, port)
         if self._allowed is not None:
             own = self._allowed.find(host, port)
             route = route or own
@@ -77,25 +77,25 @@ class Scope:
         """Raise `FailedError` if this scope or one of its ancestors was revoked."""
         if self._revoked:
             raise FailedError(self._revoked)
-        if self._above is not None:
-            self._above.check()
+        if self._parent is not None:
+            self._parent.check()
 
     def opened(self, close: Callable[[], object]) -> None:
         """Register a function that closes a connection when the scope is revoked."""
-        self._open.add(close)
-        if self._above is not None:
-            self._above.opened(close)
+        self._close_callbacks.add(close)
+        if self._parent is not None:
+            self._parent.opened(close)
 
     def closed(self, close: Callable[[], object]) -> None:
         """Unregister the close function of a connection that has already ended."""
-        self._open.discard(close)
-        if self._above is not None:
-            self._above.closed(close)
+        self._close_callbacks.discard(close)
+        if self._parent is not None:
+            self._parent.closed(close)
 
     def revoke(self, why: str = "the capability was revoked") -> None:
         """Refuse all further connections, and close the open ones."""
         self._revoked = why
-        for close in list(self._open):
+        for close in list(self._close_callbacks):
             close()
 
 

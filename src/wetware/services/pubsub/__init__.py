@@ -7,7 +7,7 @@ from typing import Any
 
 
 def __getattr__(name: str) -> Any:
-    """Forward to `capabilities`, which has the names that this package had when it was a module."""
+    """Look up a name in `capabilities`, so that imports from the former single module keep working."""
     if name.startswith("__"):
         raise AttributeError(name)
     found = getattr(import_module("wetware.services.pubsub.capabilities"), name, None)

@@ -27,7 +27,7 @@ from wetware.capnp.rpc.stream import drained, set_window
 from wetware.schema.pubsub_capnp import Router_Server, Topic_Server
 from wetware.services.pubsub.core.subscriber_queue import Mailbox
 from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, Hold, Topics
-from wetware.services.pubsub.packed_messages import cut, joined
+from wetware.services.pubsub.packed_messages import pack_messages, unpack_messages
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator, Sequence
@@ -70,11 +70,11 @@ class PubSub:
         self.send: Callable[[], None] | None = None
         self.changed: Callable[[], None] | None = None
         self.quotas: AccountQuotas[PeerId] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
-        self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
+        self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
 
     def router(self, account: PeerId) -> RouterServer:
         """Return a router for an account."""
-        holder = _Holder(account, self.quotas.of(account))
+        holder = _AccountState(account, self.quotas.of(account))
         self._holders.add(holder)
         return RouterServer(self, holder)
 
@@ -89,7 +89,7 @@ class PubSub:
             self.changed()
 
     async def told(self) -> None:
-        """Wait up to a second until the other nodes know this node's subscriptions."""
+        """Wait, for at most one second, until the other nodes have learned of this node's subscriptions."""
         if self.spread is not None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(ANNOUNCE_WAIT_SECONDS):
@@ -101,7 +101,7 @@ class PubSub:
             self.send()
 
     @contextlib.contextmanager
-    def subscription(self, name: str, capacity: int, holder: _Holder) -> Iterator[Subscription]:
+    def subscription(self, name: str, capacity: int, holder: _AccountState) -> Iterator[Subscription]:
         """Subscribe to a topic for the duration of the block. Raises `LimitError`."""
         holder.check()
         hold = self.topics.join(name, holder.quota, "subscriptions")
@@ -114,10 +114,10 @@ class PubSub:
         finally:
             holder.waiting.discard(some)
             self.topics.unsubscribe(hold.topic, mailbox)
-            hold.let_go()
+            hold.release()
 
 
-class _Holder:
+class _AccountState:
     """The holder of a router, and of the topics and subscriptions derived from it.
 
     Attributes:
@@ -152,7 +152,7 @@ class Subscription:
 
     __slots__ = ("_holder", "_not_empty", "mailbox")
 
-    def __init__(self, mailbox: Mailbox, some: asyncio.Event, holder: _Holder) -> None:
+    def __init__(self, mailbox: Mailbox, some: asyncio.Event, holder: _AccountState) -> None:
         self.mailbox = mailbox
         self._not_empty = some
         self._holder = holder
@@ -170,7 +170,7 @@ class RouterServer(Router_Server):
 
     __slots__ = ("_holder", "_pubsub")
 
-    def __init__(self, pubsub: PubSub, holder: _Holder) -> None:
+    def __init__(self, pubsub: PubSub, holder: _AccountState) -> None:
         self._pubsub = pubsub
         self._holder = holder
 
@@ -187,7 +187,7 @@ class TopicServer(Topic_Server):
 
     SERIAL_STREAMS = False  # otherwise one rejected message would fail all later ones
 
-    def __init__(self, pubsub: PubSub, holder: _Holder, hold: Hold) -> None:
+    def __init__(self, pubsub: PubSub, holder: _AccountState, hold: Hold) -> None:
         self._pubsub = pubsub
         self._holder = holder
         self._hold = hold
@@ -195,7 +195,7 @@ class TopicServer(Topic_Server):
 
     def released(self) -> None:
         """Leave the topic when this handle is released."""
-        self._hold.let_go()
+        self._hold.release()
 
     # --- for callers in this process ---
     def publish_here(self, messages: Sequence[bytes]) -> None:
@@ -204,11 +204,11 @@ class TopicServer(Topic_Server):
         self._pubsub.publish(self._hold, messages)
 
     def subscription(self, buffer: int) -> contextlib.AbstractContextManager[Subscription]:
-        """Subscribe with a buffer of `buffer` messages. Raises like `publish_here`."""
+        """Subscribe with a buffer of `buffer` messages. Raises the same errors as `publish_here`."""
         return self._pubsub.subscription(self._name, buffer, self._holder)
 
     async def told(self) -> None:
-        """Wait up to a second until the other nodes know that this node subscribes to the topic."""
+        """Wait, for at most one second, until the other nodes have learned of this node's subscription."""
         await self._pubsub.told()
 
     # --- pubsub.capnp ---
@@ -222,7 +222,7 @@ class TopicServer(Topic_Server):
         self.publish_here(tuple(map(bytes, messages)))
 
     async def publish_row(self, *, sizes: Any, contents: Any, context: Any) -> Any:
-        self.publish_here(cut(sizes, bytes(contents), BATCH_MESSAGES))
+        self.publish_here(unpack_messages(sizes, bytes(contents), BATCH_MESSAGES))
 
     async def subscribe(self, *, consumer: Topic_Consumer, buf: int, context: Any) -> Any:
         set_window(consumer, CONSUMER_WINDOW_BYTES)
@@ -248,7 +248,7 @@ class TopicServer(Topic_Server):
                 await subscription.some()
                 lost, messages = subscription.mailbox.take(BATCH_MESSAGES, BATCH_BYTES)
                 if rows and len({message.node for message in messages}) == 1:
-                    rows = await _take_row(reader, messages, lost)
+                    rows = await _send_packed_batch(reader, messages, lost)
                     if rows:
                         continue
                 await reader.take(
@@ -256,9 +256,12 @@ class TopicServer(Topic_Server):
                 )
 
 
-async def _take_row(reader: Topic_Reader, messages: Sequence[Message], lost: int) -> bool:
-    """Send one node's messages to a reader as a packed row. Return False if it does not support rows."""
-    sizes, contents = joined([message.content for message in messages])
+async def _send_packed_batch(reader: Topic_Reader, messages: Sequence[Message], lost: int) -> bool:
+    """Send one node's messages to a reader as a packed batch.
+
+    Return False if the reader does not support packed batches.
+    """
+    sizes, contents = pack_messages([message.content for message in messages])
     try:
         await reader.take_row(node=messages[0].node.binary, sizes=sizes, contents=contents, lost=lost)
     except UnimplementedError:

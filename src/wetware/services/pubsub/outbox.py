@@ -22,7 +22,7 @@ from wetware.schema.relay_capnp import (
     Relay_Receiver_DeliverParams,
     Relay_Receiver_DeliverRowParams,
 )
-from wetware.services.pubsub.packed_messages import joined
+from wetware.services.pubsub.packed_messages import pack_messages
 from wetware.services.pubsub.signed_batches import MAX_BATCH, encode_batch
 
 if TYPE_CHECKING:
@@ -39,8 +39,8 @@ BUSY_IN_FLIGHT: Final = 6
 MAX_QUEUED_BATCHES: Final = 1024
 MAX_QUEUED_BYTES: Final = 8 << 20
 
-_DELIVER: Final = 0
-_DELIVER_ROW: Final = 1
+_DELIVER_METHOD_ID: Final = 0
+_DELIVER_PACKED_METHOD_ID: Final = 1
 
 
 class Delivery:
@@ -51,37 +51,37 @@ class Delivery:
         size: the approximate size of the batch in bytes.
     """
 
-    __slots__ = ("_batch", "_key", "_row", "_signed", "size", "topic")
+    __slots__ = ("_batch", "_key", "_packed_params", "_signed_params", "size", "topic")
 
     def __init__(self, key: NodeKey, batch: Batch) -> None:
         self.topic = batch.topic
         self.size = sum(map(len, batch.messages)) + 4 * len(batch.messages) + len(batch.topic)
         self._key = key
         self._batch = batch
-        self._row: Content | None = None
-        self._signed: Content | None = None
+        self._packed_params: Content | None = None
+        self._signed_params: Content | None = None
 
     def row(self) -> Content:
         """Return the parameters for `deliverRow`."""
-        if self._row is None:
+        if self._packed_params is None:
             batch = self._batch
-            sizes, contents = joined(batch.messages)
+            sizes, contents = pack_messages(batch.messages)
             made = Relay_Receiver_DeliverRowParams.new(
                 topic=batch.topic, stream=batch.stream, first=batch.first, sizes=sizes, contents=contents
             )
-            self._row = made._m  # noqa: SLF001 - the root of its message
-        return self._row
+            self._packed_params = made._m  # noqa: SLF001 - the root of its message
+        return self._packed_params
 
     def signed(self) -> Content:
         """Return the parameters for `deliver`."""
-        if self._signed is None:
+        if self._signed_params is None:
             payload, signature = encode_batch(self._key, self._batch)
-            self._signed = Relay_Receiver_DeliverParams.new(batch=payload, signature=signature)._m  # noqa: SLF001
-        return self._signed
+            self._signed_params = Relay_Receiver_DeliverParams.new(batch=payload, signature=signature)._m  # noqa: SLF001
+        return self._signed_params
 
 
 class OutboxOwner(Protocol):
-    """The object that fills outboxes, and is notified of their events."""
+    """The callbacks through which an outbox reports acknowledgements and failures to its owner."""
 
     def answered(self) -> None:
         """Handle a node's acknowledgement of a batch."""
@@ -100,21 +100,32 @@ class Outbox:
         peer: the node's peer id.
     """
 
-    __slots__ = ("_behind", "_bytes", "_in_flight", "_owner", "_receiver", "_rows", "_waiting", "peer")
+    __slots__ = (
+        "_bytes",
+        "_in_flight",
+        "_owner",
+        "_receiver",
+        "_supports_packed",
+        "_topics_with_drops",
+        "_waiting",
+        "peer",
+    )
 
     def __init__(self, owner: OutboxOwner, peer: PeerId) -> None:
         self.peer = peer
         self._owner = owner
         self._receiver: Hook | None = None
-        self._rows = False
+        self._supports_packed = False
         self._waiting: deque[Delivery] = deque()
         self._bytes = 0
-        self._behind: set[str] = set()  # topics whose batches were dropped, possibly the latest ones
+        self._topics_with_drops: set[str] = (
+            set()
+        )  # topics whose batches were dropped, possibly the latest ones
         self._in_flight: set[Answer] = set()
 
     @property
     def is_busy(self) -> bool:
-        """Whether the node has so many batches in flight that the next one can be delayed."""
+        """Whether so many batches are unacknowledged that the next batch may be delayed."""
         return len(self._in_flight) >= BUSY_IN_FLIGHT
 
     def direct(self, receiver: Relay_Receiver, *, rows: bool) -> None:
@@ -122,7 +133,7 @@ class Outbox:
         hook = hook_of(receiver)
         if hook is not self._receiver:
             self._receiver = hook
-            self._rows = rows
+            self._supports_packed = rows
             self._in_flight.clear()
             self._pump()
 
@@ -133,7 +144,7 @@ class Outbox:
         while len(self._waiting) > MAX_QUEUED_BATCHES or self._bytes > MAX_QUEUED_BYTES + MAX_BATCH:
             dropped = self._waiting.popleft()
             self._bytes -= dropped.size
-            self._behind.add(dropped.topic)
+            self._topics_with_drops.add(dropped.topic)
         self._pump()
 
     def _pump(self) -> None:
@@ -146,7 +157,11 @@ class Outbox:
         ):
             delivery = self._waiting.popleft()
             self._bytes -= delivery.size
-            method, content = (_DELIVER_ROW, delivery.row()) if self._rows else (_DELIVER, delivery.signed())
+            method, content = (
+                (_DELIVER_PACKED_METHOD_ID, delivery.row())
+                if self._supports_packed
+                else (_DELIVER_METHOD_ID, delivery.signed())
+            )
             answer = receiver.send(Relay_Receiver._id, method, content, NO_PIPELINING | AT_ONCE)  # noqa: SLF001
             self._in_flight.add(answer)
             answer.listen(self._answered)
@@ -160,7 +175,7 @@ class Outbox:
             self._owner.lost(self)
             return
         self._pump()
-        if self._behind and not self._in_flight:
+        if self._topics_with_drops and not self._in_flight:
             self._catch_up()
         self._owner.answered()
 
@@ -169,7 +184,7 @@ class Outbox:
 
         Otherwise the node would notice the gap only with the next message, which may never come.
         """
-        behind, self._behind = self._behind, set()
+        behind, self._topics_with_drops = self._topics_with_drops, set()
         for name in behind:
             position = self._owner.position(name)
             if position is not None:

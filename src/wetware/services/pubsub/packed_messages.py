@@ -1,10 +1,11 @@
-"""Packs several messages into a *row*: a list of their sizes, and their concatenated contents.
+"""Packs several messages into one batch: a list of their sizes, and their concatenated contents.
 
-Serializing short messages one by one costs several times as much as producing and consuming them. A row is
-joined and split by the interpreter's native loops.
+The schemas call such a packed batch a *row*. Serializing short messages one by one costs several times as
+much as producing and consuming them, whereas a packed batch is joined and split by the interpreter's native
+loops.
 
-A row with too many messages, or whose sizes do not add up to its contents, is rejected as a whole. Tested in
-`tests/services/test_packed_messages.py`.
+A batch is rejected as a whole if it has too many messages, or if its sizes do not add up to the length of its
+contents. Tested in `tests/services/test_packed_messages.py`.
 """
 
 from __future__ import annotations
@@ -17,27 +18,27 @@ from wetware.errors import RemoteError
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-__all__ = ["RowError", "cut", "joined"]
+__all__ = ["PackedBatchError", "pack_messages", "unpack_messages"]
 
 
-class RowError(RemoteError):
-    """The sizes in a row do not match its contents."""
+class PackedBatchError(RemoteError):
+    """The message sizes in a packed batch do not match the length of its contents."""
 
 
-def joined(messages: Sequence[bytes]) -> tuple[list[int], bytes]:
+def pack_messages(messages: Sequence[bytes]) -> tuple[list[int], bytes]:
     """Return the sizes of the messages, and their concatenated contents."""
     return list(map(len, messages)), b"".join(messages)
 
 
-def cut(sizes: Iterable[int], contents: bytes, most: int) -> tuple[bytes, ...]:
-    """Split a row into its messages.
+def unpack_messages(sizes: Iterable[int], contents: bytes, most: int) -> tuple[bytes, ...]:
+    """Split a packed batch into its messages.
 
     Raises:
-        RowError: the sizes do not add up to the contents, or there are more than `most` messages.
+        PackedBatchError: the sizes do not add up to the contents, or there are more than `most` messages.
     """
     ends = list(accumulate(sizes, initial=0))
     if ends[-1] != len(contents) or len(ends) > most + 1:
-        raise RowError(
+        raise PackedBatchError(
             f"{len(ends) - 1} messages of {ends[-1]} bytes were announced (at most {most}), "
             f"but {len(contents)} bytes were received"
         )

@@ -24,14 +24,14 @@ from wetware.capnp.rpc.stream import drained, room_for
 from wetware.schema.pubsub_capnp import Topic as TopicClient
 from wetware.services.pubsub.capabilities import TopicServer
 from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, check_sizes
-from wetware.services.pubsub.packed_messages import joined
+from wetware.services.pubsub.packed_messages import pack_messages
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware.capnp.hooks import Hook
 
-__all__ = ["Publisher", "server_here"]
+__all__ = ["Publisher", "local_topic_server"]
 
 YIELD_AFTER_BYTES: Final = 64 << 10
 """The bytes that a program can publish to an in-process node before it yields to the event loop."""
@@ -39,7 +39,7 @@ _OVERHEAD_BYTES: Final = 128
 """The bytes charged per message in addition to its content."""
 
 
-def server_here(capability: TopicClient) -> TopicServer | None:
+def local_topic_server(capability: TopicClient) -> TopicServer | None:
     """Return a topic's server if it is in this process and on this event loop, else None."""
     hook = hook_of(capability)
     end = hook.resolved() if hook is not None else None
@@ -48,20 +48,20 @@ def server_here(capability: TopicClient) -> TopicServer | None:
     return None
 
 
-class _Turn:
-    """The messages published on one event loop in this turn, as rows of one topic each."""
+class _PendingMessages:
+    """The messages published during the current event loop iteration, in batches of one topic each."""
 
-    __slots__ = ("__weakref__", "_agenda", "_rows", "_size")
+    __slots__ = ("__weakref__", "_agenda", "_batches", "_size")
 
     def __init__(self, runner: Runner) -> None:
         self._agenda = runner.agenda
-        self._rows: list[tuple[Hook, list[bytes]]] = []
+        self._batches: list[tuple[Hook, list[bytes]]] = []
         self._size = 0
 
     def put(self, hook: Hook, messages: Sequence[bytes]) -> None:
-        rows = self._rows
+        rows = self._batches
         if not rows:
-            self._agenda.post(_Turn.send, self)
+            self._agenda.post(_PendingMessages.send, self)
         if rows and rows[-1][0] is hook:
             rows[-1][1].extend(messages)
         else:
@@ -71,18 +71,18 @@ class _Turn:
             self.send()
 
     def send(self) -> None:
-        rows, self._rows = self._rows, []
+        rows, self._batches = self._batches, []
         self._size = 0
         for hook, messages in rows:
             topic, at = TopicClient(hook), 0
             while at < len(messages):
                 end = _end_of_batch(messages, at)
-                sizes, contents = joined(messages[at:end])
+                sizes, contents = pack_messages(messages[at:end])
                 topic.publish_row(sizes=sizes, contents=contents)
                 at = end
 
 
-_turns: weakref.WeakKeyDictionary[Runner, _Turn] = weakref.WeakKeyDictionary()
+_pending_by_runner: weakref.WeakKeyDictionary[Runner, _PendingMessages] = weakref.WeakKeyDictionary()
 
 
 class Publisher:
@@ -92,27 +92,34 @@ class Publisher:
         capability: the topic.
     """
 
-    __slots__ = ("_agenda", "_bytes_since_yield", "_capability", "_here", "_room", "_turn")
+    __slots__ = (
+        "_agenda",
+        "_bytes_since_yield",
+        "_capability",
+        "_local_server",
+        "_pending",
+        "_send_capacity",
+    )
 
     def __init__(self, capability: TopicClient) -> None:
         runner = Runner.current()
         self._agenda = runner.agenda
         self._capability = capability
-        self._here = server_here(capability)
-        self._room = room_for(capability)
+        self._local_server = local_topic_server(capability)
+        self._send_capacity = room_for(capability)
         self._bytes_since_yield = 0
-        turn = _turns.get(runner)
+        turn = _pending_by_runner.get(runner)
         if turn is None:
-            turn = _turns[runner] = _Turn(runner)
-        self._turn = turn
+            turn = _pending_by_runner[runner] = _PendingMessages(runner)
+        self._pending = turn
 
     async def publish(self, messages: Sequence[bytes]) -> None:
         """Implement `Topic.publish`."""
         check_sizes(messages)
         hook = self._capability._hook  # noqa: SLF001 - None once the capability was released
-        if self._here is not None and hook is not None and not self._agenda.due:
+        if self._local_server is not None and hook is not None and not self._agenda.due:
             # If calls were queued in the agenda, this message would overtake earlier ones.
-            self._here.publish_here(messages)
+            self._local_server.publish_here(messages)
             self._bytes_since_yield += sum(map(len, messages)) + _OVERHEAD_BYTES * len(messages)
             if self._bytes_since_yield >= YIELD_AFTER_BYTES:
                 self._bytes_since_yield = 0
@@ -121,17 +128,17 @@ class Publisher:
         if hook is None:
             room_for(self._capability)  # raises the usual error for a released capability
             return
-        self._turn.put(hook, messages)
-        await self._room
+        self._pending.put(hook, messages)
+        await self._send_capacity
 
     async def drain(self) -> None:
         """Implement `Topic.drain`."""
-        self._turn.send()
+        self._pending.send()
         await drained(self._capability)
 
 
 def _end_of_batch(messages: Sequence[bytes], at: int) -> int:
-    """Return the end index of the messages from `at` that fit in one call."""
+    """Return the end index of the largest batch that starts at index `at` and fits in one call."""
     end, size = at, 0
     while end < len(messages) and end - at < BATCH_MESSAGES:
         size += len(messages[end])

@@ -15,7 +15,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import ClosedError
 from wetware.schema.pubsub_capnp import Topic_Reader_Server
 from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES
-from wetware.services.pubsub.packed_messages import cut
+from wetware.services.pubsub.packed_messages import unpack_messages
 
 if TYPE_CHECKING:
     from wetware.services.pubsub.capabilities import Subscription
@@ -57,7 +57,7 @@ class MailboxReader:
         return (await self._some(1))[0]
 
     async def batch(self) -> list[Received]:
-        """Wait for at least one message, and return a batch of those available."""
+        """Wait for at least one message, and return a batch of the available messages."""
         return await self._some(BATCH_MESSAGES)
 
     async def _some(self, count: int) -> list[Received]:
@@ -74,7 +74,7 @@ class MailboxReader:
 
 
 class RemoteReader(Topic_Reader_Server):
-    """The reader of a subscription on another node. It accepts each batch once the last has been read."""
+    """Reads a subscription on another node. A batch is acknowledged only after the subscriber has read it."""
 
     def __init__(self) -> None:
         self.begun: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -92,7 +92,7 @@ class RemoteReader(Topic_Reader_Server):
 
     async def take_row(self, *, node: Any, sizes: Any, contents: Any, lost: int, context: Any) -> Any:
         publisher = PeerId(bytes(node))
-        row = cut(sizes, bytes(contents), BATCH_MESSAGES)
+        row = unpack_messages(sizes, bytes(contents), BATCH_MESSAGES)
         await self._take([(publisher, content) for content in row], lost)
 
     async def _take(self, messages: list[tuple[PeerId, bytes]], lost: int) -> None:

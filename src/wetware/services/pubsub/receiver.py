@@ -47,15 +47,15 @@ class Receiver(Relay_Receiver_Server):
         peer: the node.
     """
 
-    __slots__ = ("_answers_soon", "_loop", "_peer", "_received", "_timed", "_unanswered")
+    __slots__ = ("_ack_scheduled", "_ack_timer_running", "_loop", "_peer", "_received", "_unacknowledged")
 
     def __init__(self, received: Callable[[PeerId, Batch | None], None], peer: PeerId) -> None:
         self._received = received
         self._peer = peer
         self._loop = asyncio.get_running_loop()
-        self._unanswered: list[Context] = []
-        self._answers_soon = False
-        self._timed = False
+        self._unacknowledged: list[Context] = []
+        self._ack_scheduled = False
+        self._ack_timer_running = False
 
     async def deliver(self, *, batch: Any, signature: Any, context: Any) -> Any:
         try:
@@ -74,22 +74,22 @@ class Receiver(Relay_Receiver_Server):
             self._received(self._peer, None)
             raise
         self._received(self._peer, found)
-        self._unanswered.append(context)
-        if len(self._unanswered) >= BATCHES_PER_ACK or len(found.messages) > SMALL_BATCH_MESSAGES:
-            if not self._answers_soon:
-                self._answers_soon = True
-                self._loop.call_soon(self._answer)
-        elif not self._timed:
-            self._timed = True
-            self._loop.call_later(ACK_DELAY_SECONDS, self._time_out)
+        self._unacknowledged.append(context)
+        if len(self._unacknowledged) >= BATCHES_PER_ACK or len(found.messages) > SMALL_BATCH_MESSAGES:
+            if not self._ack_scheduled:
+                self._ack_scheduled = True
+                self._loop.call_soon(self._acknowledge)
+        elif not self._ack_timer_running:
+            self._ack_timer_running = True
+            self._loop.call_later(ACK_DELAY_SECONDS, self._on_ack_timeout)
         return LATER
 
-    def _time_out(self) -> None:
-        self._timed = False
-        self._answer()
+    def _on_ack_timeout(self) -> None:
+        self._ack_timer_running = False
+        self._acknowledge()
 
-    def _answer(self) -> None:
-        self._answers_soon = False
-        unanswered, self._unanswered = self._unanswered, []
+    def _acknowledge(self) -> None:
+        self._ack_scheduled = False
+        unanswered, self._unacknowledged = self._unacknowledged, []
         for context in unanswered:
             context.finish(_EMPTY_RESULTS, None)

@@ -43,7 +43,7 @@ __all__ = ["RELAY", "RelayPeers", "RelayServer", "Relays"]
 RELAY: Final = "relay"
 """The name of the relay in a session, and in a policy's grants."""
 RENEW_INTERVAL_SECONDS: Final = 10.0
-"""How often the wanted topics are announced again. Three intervals fit in `WANT_TTL`."""
+"""How often subscriptions are announced again. It is one third of `SUBSCRIPTION_TTL_SECONDS`."""
 MIN_RETRY_SECONDS: Final = 0.25
 MAX_RETRY_SECONDS: Final = 10.0
 ANNOUNCE_TIMEOUT_SECONDS: Final = 15.0
@@ -83,8 +83,8 @@ class Relays:
         self._announcers: dict[PeerId, _Announcer] = {}
         self._outboxes: dict[PeerId, Outbox] = {}
         self._flush: asyncio.Handle | None = None
-        self._gathers = False  # whether the next flush is being delayed to batch more messages
-        self._upkeep: asyncio.Task[None] | None = None
+        self._flush_delayed = False  # whether the next flush is being delayed to batch more messages
+        self._expiry_task: asyncio.Task[None] | None = None
         self._closed = False
 
     def start(self) -> None:
@@ -92,7 +92,7 @@ class Relays:
         self._pubsub.changed = self._changed
         self._pubsub.send = self._send
         self._pubsub.spread = self._spread
-        self._upkeep = self._loop.create_task(self._expire_wants(), name="relay upkeep")
+        self._expiry_task = self._loop.create_task(self._expire_subscriptions(), name="relay upkeep")
         self._changed()
 
     async def close(self) -> None:
@@ -104,7 +104,7 @@ class Relays:
         for outbox in self._outboxes.values():
             outbox.close()
         tasks = [announcer.task for announcer in self._announcers.values()]
-        tasks += [self._upkeep] if self._upkeep is not None else []
+        tasks += [self._expiry_task] if self._expiry_task is not None else []
         for task in tasks:
             task.cancel()
         if tasks:
@@ -125,7 +125,7 @@ class Relays:
                 self._announcers[peer] = _Announcer(self, peer)
 
     async def _spread(self) -> None:
-        """Wait until the other nodes know the topics that this node currently wants."""
+        """Wait until the other nodes have learned of this node's current subscriptions."""
         self._start_announcers()
         await asyncio.gather(*(announcer.told.wait() for announcer in list(self._announcers.values())))
 
@@ -139,7 +139,7 @@ class Relays:
         announcer = self._announcers.pop(peer, None)
         if announcer is not None:
             announcer.task.cancel()
-        self._topics.unheard(peer)
+        self._topics.forget_sequence_numbers(peer)
         self._forget(peer)
 
     def connection_lost(self, peer: PeerId) -> None:
@@ -148,7 +148,7 @@ class Relays:
         if announcer is not None:
             announcer.news()
 
-    async def _expire_wants(self) -> None:
+    async def _expire_subscriptions(self) -> None:
         while True:
             await asyncio.sleep(RENEW_INTERVAL_SECONDS / 4)
             for peer in self._topics.expire(self._loop.time()):
@@ -156,7 +156,7 @@ class Relays:
 
     # --- other nodes' subscriptions ---
     def heard(self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver, *, rows: bool) -> None:
-        """Record the topics that another node wants, and the receiver to send them to."""
+        """Record the topics that another node subscribes to, and the receiver for their messages."""
         if peer not in self._cluster_peers.others():
             raise FailedError("only nodes of this cluster can subscribe through the relay")
         if not receiver:
@@ -191,12 +191,12 @@ class Relays:
         self._flush = None
         if not self._topics.has_pending:
             return
-        if not self._gathers and self._all_busy():
+        if not self._flush_delayed and self._all_busy():
             # No receiver would take the batch now, so wait a moment and include more messages.
-            self._gathers = True
+            self._flush_delayed = True
             self._flush = self._loop.call_later(BATCH_DELAY_SECONDS, self._flush_now)
             return
-        self._gathers = False
+        self._flush_delayed = False
         self._deliver()
 
     def _deliver(self) -> None:
@@ -209,7 +209,7 @@ class Relays:
 
     def answered(self) -> None:
         """Flush the batched messages now, because a node has acknowledged a batch and has capacity."""
-        if self._gathers and self._flush is not None:
+        if self._flush_delayed and self._flush is not None:
             self._flush.cancel()
             self._flush = self._loop.call_soon(self._flush_now)
 
@@ -227,7 +227,7 @@ class Relays:
 
     # --- receiving ---
     def received(self, peer: PeerId, batch: Batch | None) -> None:
-        """Deliver another node's batch to the local subscribers. None counts an invalid batch."""
+        """Deliver another node's batch to the local subscribers. If `batch` is None, count it as invalid."""
         if batch is None:
             self.refused += 1
         else:
@@ -235,27 +235,27 @@ class Relays:
 
 
 class _Announcer:
-    """The task that announces this node's wanted topics to one other node."""
+    """The task that announces this node's subscriptions to one other node."""
 
-    __slots__ = ("_news", "_relays", "peer", "task", "told")
+    __slots__ = ("_relays", "_topics_changed", "peer", "task", "told")
 
     def __init__(self, relays: Relays, peer: PeerId) -> None:
         self.peer = peer
         self._relays = relays
-        self._news = asyncio.Event()
+        self._topics_changed = asyncio.Event()
         self.told = asyncio.Event()
         self.task = relays._loop.create_task(self._run(), name=f"wants of {peer}")  # noqa: SLF001 - a part of it
 
     def news(self) -> None:
         """Announce again, because the topics have changed or the node may have forgotten them."""
         self.told.clear()
-        self._news.set()
+        self._topics_changed.set()
 
     async def _run(self) -> None:
         relays = self._relays
         backoff = ExponentialBackoff(MIN_RETRY_SECONDS, MAX_RETRY_SECONDS)
         while True:
-            self._news.clear()
+            self._topics_changed.clear()
             names = list(relays._topics.wanted)  # noqa: SLF001 - a part of it
             try:
                 async with asyncio.timeout(ANNOUNCE_TIMEOUT_SECONDS):
@@ -266,11 +266,11 @@ class _Announcer:
                 await asyncio.sleep(backoff.wait())
                 continue
             backoff.reset()
-            if not self._news.is_set():
+            if not self._topics_changed.is_set():
                 self.told.set()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(RENEW_INTERVAL_SECONDS if names else None):
-                    await self._news.wait()
+                    await self._topics_changed.wait()
 
 
 class RelayServer(Relay_Server):

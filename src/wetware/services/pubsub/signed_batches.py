@@ -19,7 +19,7 @@ from wetware.capnp.wire.segments import Limits
 from wetware.errors import RemoteError, WetwareError
 from wetware.schema.relay_capnp import Relay_Batch
 from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, MAX_MESSAGE, Batch, check_name
-from wetware.services.pubsub.packed_messages import cut, joined
+from wetware.services.pubsub.packed_messages import pack_messages, unpack_messages
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -42,7 +42,7 @@ class BatchError(RemoteError):
 
 def encode_batch(key: NodeKey, batch: Batch) -> tuple[bytes, bytes]:
     """Return the encoded batch and its signature."""
-    sizes, contents = joined(batch.messages)
+    sizes, contents = pack_messages(batch.messages)
     message = Relay_Batch.new(
         topic=batch.topic, stream=batch.stream, first=batch.first, sizes=sizes, contents=contents
     )
@@ -58,7 +58,7 @@ def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
         SignatureError: the signature is not that node's.
     """
     if len(payload) > MAX_BATCH:
-        raise BatchError(f"a batch of {len(payload)} bytes is too large: {MAX_BATCH} are allowed")
+        raise BatchError(f"a batch of {len(payload)} bytes is too large (maximum {MAX_BATCH} bytes)")
     peer.verify(signature, DOMAIN, payload)
     try:
         read = Relay_Batch.read(payload, _LIMITS)
@@ -72,9 +72,9 @@ def decode_batch(peer: PeerId, payload: bytes, signature: bytes) -> Batch:
 def checked_batch(name: str, stream: int, first: int, sizes: Iterable[int], contents: bytes) -> Batch:
     """Build a batch from its fields. Raises `BatchError` if they are invalid."""
     if len(contents) > MAX_BATCH:
-        raise BatchError(f"a batch of {len(contents)} bytes is too large: {MAX_BATCH} are allowed")
+        raise BatchError(f"a batch of {len(contents)} bytes is too large (maximum {MAX_BATCH} bytes)")
     try:
-        messages = cut(sizes, contents, BATCH_MESSAGES)
+        messages = unpack_messages(sizes, contents, BATCH_MESSAGES)
         check_name(name)
     except WetwareError as error:
         raise BatchError(f"invalid batch: {error}") from None

@@ -27,7 +27,7 @@ from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.pubsub.core.topics import check_name
-from wetware.services.pubsub.publishing import Publisher, server_here
+from wetware.services.pubsub.publishing import Publisher, local_topic_server
 from wetware.services.pubsub.reading import MailboxReader, Received, RemoteReader
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class Topic:
             LimitError: there are too many subscriptions.
             BrokenError: the node is lost.
         """
-        if (here := server_here(self.capability)) is not None:
+        if (here := local_topic_server(self.capability)) is not None:
             with here.subscription(buffer) as subscription:
                 await here.told()
                 yield Subscription(MailboxReader(subscription))
@@ -128,5 +128,5 @@ class Subscription:
         return await self._reader.next()
 
     async def batch(self) -> list[Received]:
-        """Wait for at least one message, and return a batch of those available."""
+        """Wait for at least one message, and return a batch of the available messages."""
         return await self._reader.batch()

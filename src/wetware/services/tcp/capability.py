@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Tcp", "TcpConnection"]
 
-CONNECTIONS: Final = 64
+DEFAULT_MAX_CONNECTIONS: Final = 64
 MAX_CHUNK_BYTES: Final = 1 << 20
 """The maximum number of bytes that one call reads or writes."""
 
@@ -38,7 +38,7 @@ MAX_CHUNK_BYTES: Final = 1 << 20
 class TcpConnection(Connection_Server):
     """A connection as a capability."""
 
-    __slots__ = ("_closed", "_counted", "_ended", "_order", "_reader", "_scope", "_writer")
+    __slots__ = ("_closed", "_ended", "_open_connections", "_read_lock", "_reader", "_scope", "_writer")
 
     SERIAL_STREAMS = False  # reads must continue while a write is blocked, or both sides could deadlock
 
@@ -49,9 +49,9 @@ class TcpConnection(Connection_Server):
         counted: set[TcpConnection],
     ) -> None:
         self._reader, self._writer = streams
-        self._order = asyncio.Lock()
+        self._read_lock = asyncio.Lock()
         self._scope = scope
-        self._counted = counted
+        self._open_connections = counted
         self._closed = False
         self._ended = False
         counted.add(self)
@@ -61,7 +61,7 @@ class TcpConnection(Connection_Server):
         """Close the connection immediately."""
         if not self._closed:
             self._closed = True
-            self._counted.discard(self)
+            self._open_connections.discard(self)
             self._scope.closed(self.close)
             self._writer.close()
 
@@ -74,12 +74,12 @@ class TcpConnection(Connection_Server):
     async def pull(self, *, limit: int, context: Any) -> Any:
         if not limit:
             raise LocalError("cannot pull 0 bytes: request at least one")
-        async with self._order:
+        async with self._read_lock:
             self._check()
             try:
                 content = await self._reader.read(min(limit, MAX_CHUNK_BYTES))
             except OSError as error:
-                raise _lost(error) from None
+                raise _connection_lost_error(error) from None
             if not content:  # otherwise a locally closed connection would look like a clean EOF
                 self._scope.check()
                 self._check()
@@ -100,7 +100,7 @@ class TcpConnection(Connection_Server):
             self._writer.write(bytes(content))
             await self._writer.drain()
         except OSError as error:
-            raise _lost(error) from None
+            raise _connection_lost_error(error) from None
 
     async def end(self, *, context: Any) -> None:
         self._check()
@@ -109,10 +109,10 @@ class TcpConnection(Connection_Server):
             await self._writer.drain()
             self._writer.write_eof()
         except OSError as error:
-            raise _lost(error) from None
+            raise _connection_lost_error(error) from None
 
 
-def _lost(error: OSError) -> BrokenError:
+def _connection_lost_error(error: OSError) -> BrokenError:
     return BrokenError(f"the connection was lost: {error.strerror or error}")
 
 
@@ -127,7 +127,7 @@ class DialerServer(Dialer_Server):
         opened: the open connections of all holders.
     """
 
-    __slots__ = ("_dialer", "_max_connections", "_only", "_open", "_scope")
+    __slots__ = ("_default_destination", "_dialer", "_max_connections", "_open", "_scope")
 
     def __init__(
         self,
@@ -138,28 +138,32 @@ class DialerServer(Dialer_Server):
         opened: set[TcpConnection],
     ) -> None:
         self._scope = scope
-        self._only = only
+        self._default_destination = only
         self._max_connections = max_connections
         self._dialer = dialer
         self._open = opened
 
     def revoke(self, why: str = "the capability was revoked") -> None:
-        """Revoke this dialer and those narrowed from it, and close their open connections."""
+        """Revoke this dialer and all dialers narrowed from it, and close their open connections."""
         self._scope.revoke(why)
 
     def lent(self) -> DialerServer:
         """Return an equivalent capability for another holder, which can be revoked separately."""
         return DialerServer(
-            self._scope.narrowed(()), self._only, self._max_connections, self._dialer, self._open
+            self._scope.narrowed(()),
+            self._default_destination,
+            self._max_connections,
+            self._dialer,
+            self._open,
         )
 
     async def connect(self, *, host: str, port: int, context: Any) -> Any:
         if not host:
-            if self._only is None:
+            if self._default_destination is None:
                 raise LocalError(
                     "specify a host and a port: they are optional only if exactly one destination was granted"
                 )
-            host, port = self._only
+            host, port = self._default_destination
         route = self._scope.find(host, port)
         if len(self._open) >= self._max_connections:
             raise LimitError(
@@ -179,7 +183,11 @@ class DialerServer(Dialer_Server):
 
     async def narrowed(self, *, hosts: Sequence[str], context: Any) -> Any:
         scope = self._scope.narrowed(hosts)
-        only = _only([Destination.parse(host) for host in hosts]) if hosts else self._only
+        only = (
+            _single_destination([Destination.parse(host) for host in hosts])
+            if hosts
+            else self._default_destination
+        )
         narrowed = DialerServer(scope, only, self._max_connections, self._dialer, self._open)
         return {"dialer": narrowed, "revoker": Revoker(scope)}
 
@@ -198,10 +206,14 @@ class Tcp(DialerServer):
 
     __slots__ = ()
 
-    def __init__(self, *places: str, connections: int = CONNECTIONS, dialer: Dialer | None = None) -> None:
+    def __init__(
+        self, *places: str, connections: int = DEFAULT_MAX_CONNECTIONS, dialer: Dialer | None = None
+    ) -> None:
         entries = tuple(Destination.parse(place) for place in places)
-        super().__init__(Scope(AllowList(entries)), _only(entries), connections, dialer or Dialer(), set())
+        super().__init__(
+            Scope(AllowList(entries)), _single_destination(entries), connections, dialer or Dialer(), set()
+        )
 
 
-def _only(entries: Sequence[Destination]) -> tuple[str, int] | None:
+def _single_destination(entries: Sequence[Destination]) -> tuple[str, int] | None:
     return entries[0].only if len(entries) == 1 else None

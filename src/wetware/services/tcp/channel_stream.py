@@ -22,23 +22,23 @@ class ChannelStream:
         moved: called with the number of bytes transferred in either direction.
     """
 
-    __slots__ = ("_channel", "_ended", "_moved", "_readable", "_stir", "_taken")
+    __slots__ = ("_channel", "_count_bytes", "_ended", "_read_buffer", "_readable", "_wake_guest")
 
     def __init__(self, channel: Channel, stir: Callable[[], None], moved: Callable[[int], None]) -> None:
-        self._moved = moved
+        self._count_bytes = moved
         self._channel = channel
-        self._stir = stir
-        self._taken = bytearray()
+        self._wake_guest = stir
+        self._read_buffer = bytearray()
         self._ended = False
         self._readable = asyncio.Event()
         channel.receive(self._on_data, self._on_end)
 
     def _on_data(self, content: bytes) -> None:
-        self._moved(len(content))
-        self._taken += content
+        self._count_bytes(len(content))
+        self._read_buffer += content
         self._channel.pause()
         self._readable.set()
-        self._stir()  # the guest's socket is writable again
+        self._wake_guest()  # the guest's socket is writable again
 
     def _on_end(self) -> None:
         self._ended = True
@@ -46,39 +46,39 @@ class ChannelStream:
 
     async def read(self, limit: int) -> bytes:
         """Return up to `limit` bytes written by the guest, or b"" at EOF."""
-        while not self._taken:
+        while not self._read_buffer:
             if self._ended:
                 return b""
             self._readable.clear()
             self._channel.resume()
             await self._readable.wait()
-        content = bytes(memoryview(self._taken)[:limit])
-        del self._taken[:limit]
+        content = bytes(memoryview(self._read_buffer)[:limit])
+        del self._read_buffer[:limit]
         return content
 
     async def write(self, content: bytes) -> None:
         """Send bytes to the guest, and wait while its buffer is full."""
-        self._moved(len(content))
+        self._count_bytes(len(content))
         has_capacity = self._channel.feed(content)
-        self._stir()
+        self._wake_guest()
         if not has_capacity:
             await self._channel.drain()
 
     def end(self) -> None:
         """Send EOF to the guest, after any buffered bytes."""
         self._channel.end()
-        self._stir()
+        self._wake_guest()
 
     def close(self) -> None:
         """End both directions."""
         self._channel.close()
-        self._stir()
-        self._moved = _uncounted
+        self._wake_guest()
+        self._count_bytes = _ignore_byte_count
         # The channel references this object, so the callback would keep the process's network alive.
-        self._stir = _do_nothing
+        self._wake_guest = _do_nothing
 
 
-def _uncounted(_size: int) -> None:
+def _ignore_byte_count(_size: int) -> None:
     """Do nothing. Replaces `moved` once the stream is closed."""
 
 

@@ -52,15 +52,15 @@ LINGER_SECONDS: Final = 30.0
 """How long to keep sending buffered data after a socket is closed."""
 
 
-class _Link:
+class _GuestSocket:
     """One connection of a process. Implements `wasi2.sockets.Connecting`."""
 
-    __slots__ = ("_lock", "_network", "_task", "_waiting", "channel", "problem", "sent", "shut")
+    __slots__ = ("_lock", "_network", "_task", "_waker", "channel", "problem", "sent", "shut")
 
     def __init__(self, network: GuestNetwork) -> None:
         self._network = network
         self._lock = threading.Lock()
-        self._waiting: Waker | None = None
+        self._waker: Waker | None = None
         self._task: asyncio.Task[None] | None = None
         self.channel: Channel | None = None
         self.problem = ""
@@ -71,7 +71,7 @@ class _Link:
         with self._lock:
             if self.channel is not None or self.problem:
                 return True
-            self._waiting = waker
+            self._waker = waker
             return False
 
     def close(self) -> None:
@@ -94,10 +94,10 @@ class _Link:
             self.channel.writer.close()
             self._network.loop.call_later(LINGER_SECONDS, self._task.cancel)
 
-    def _settle(self, channel: Channel | None, problem: str) -> None:
+    def _finish_connecting(self, channel: Channel | None, problem: str) -> None:
         with self._lock:
             self.channel, self.problem = channel, problem
-            waiting, self._waiting = self._waiting, None
+            waiting, self._waker = self._waker, None
         if waiting is not None:
             waiting.wake()
         self._network.stir()
@@ -108,11 +108,11 @@ class _Link:
         try:
             connection, problem = await network.dial(host, port)
             if connection is None and (network.http is None or problem != DENIED):
-                self._settle(None, problem)
+                self._finish_connecting(None, problem)
                 return
             channel = Channel()
             stream = ChannelStream(channel, network.stir, network.moved)
-            self._settle(channel, "")
+            self._finish_connecting(channel, "")
             try:
                 if connection is not None:
                     with connection:  # closes the connection on exit, even if references to it remain
@@ -167,12 +167,12 @@ class GuestNetwork:
     __slots__ = (
         "__weakref__",
         "_by_name",
+        "_has_activity",
         "_lock",
         "_names",
-        "_news",
         "_tcp",
         "_usages",
-        "_waiting",
+        "_waker",
         "http",
         "loop",
         "open",
@@ -189,8 +189,8 @@ class GuestNetwork:
         self._lock = threading.Lock()
         self._names: list[str] = []
         self._by_name: dict[str, int] = {}
-        self._news = False
-        self._waiting: Waker | None = None
+        self._has_activity = False
+        self._waker: Waker | None = None
 
     # --- from any thread
     def lookup(self, name: str) -> list[str]:
@@ -209,8 +209,8 @@ class GuestNetwork:
                 self._names.append(host)
         return [str(PLACEHOLDERS[at + 1])]
 
-    def connect(self, address: str, port: int) -> _Link:
-        link = _Link(self)
+    def connect(self, address: str, port: int) -> _GuestSocket:
+        link = _GuestSocket(self)
         host = address
         parsed = parse_literal(address)
         if isinstance(parsed, IPv4Address) and parsed in PLACEHOLDERS:
@@ -225,15 +225,15 @@ class GuestNetwork:
 
     def stirred(self, waker: Waker) -> bool:
         with self._lock:
-            news, self._news = self._news, False
-            self._waiting = None if news else waker
+            news, self._has_activity = self._has_activity, False
+            self._waker = None if news else waker
         return news
 
     def stir(self) -> None:
         """Wake the process: one of its sockets has become readable or writable."""
         with self._lock:
-            self._news = True
-            waiting, self._waiting = self._waiting, None
+            self._has_activity = True
+            waiting, self._waker = self._waker, None
         if waiting is not None:
             waiting.wake()
 

@@ -19,17 +19,19 @@ from typing import Final
 
 from wetware.errors import RemoteError
 
-__all__ = ["Answer", "InvalidAnswerError", "checked_lines", "own_answer"]
+__all__ = ["Answer", "InvalidAnswerError", "checked_lines", "error_response"]
 
 _TOKEN: Final = rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+"
-_LINES: Final = re.compile(rb"(?:" + _TOKEN + rb": [^\x00-\x08\x0a-\x1f\x7f]*\r\n)*")
-_OURS: Final = re.compile(
+_HEADER_LINES: Final = re.compile(rb"(?:" + _TOKEN + rb": [^\x00-\x08\x0a-\x1f\x7f]*\r\n)*")
+_SERVER_HEADERS: Final = re.compile(
     rb"^(content-length|transfer-encoding|connection|keep-alive|date): ([^\r]*)\r\n",
     re.IGNORECASE | re.MULTILINE,
 )
 _LENGTH: Final = re.compile(rb"[0-9]{1,18}")
 _LENGTH_LINE: Final = re.compile(rb"^content-length: [0-9]+\r\n", re.IGNORECASE | re.MULTILINE)
-_FIRST: Final = {each.value: f"HTTP/1.1 {each.value} {each.phrase}\r\n".encode() for each in HTTPStatus}
+_STATUS_LINES: Final = {
+    each.value: f"HTTP/1.1 {each.value} {each.phrase}\r\n".encode() for each in HTTPStatus
+}
 _WITHOUT_BODY: Final = frozenset({204, 205, 304})
 _WITHOUT_LENGTH: Final = frozenset({204, 205})
 _RESET_CONTENT: Final = 205
@@ -42,12 +44,12 @@ class InvalidAnswerError(RemoteError):
 
 def checked_lines(lines: bytes) -> bytes:
     """Check a program's header lines, and return them. Raises `InvalidAnswerError` for invalid ones."""
-    if _LINES.fullmatch(lines) is None:
+    if _HEADER_LINES.fullmatch(lines) is None:
         raise InvalidAnswerError("the application sent invalid headers")
     return lines
 
 
-def _read(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
+def _parse_headers(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
     """Parse a program's header lines.
 
     Returns the lines without the headers that the node sets itself, the declared content length, whether
@@ -57,7 +59,7 @@ def _read(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
         InvalidAnswerError: a line is not a valid header, or the length is not a number.
     """
     length, dated, closes = None, False, False
-    for name, value in _OURS.findall(checked_lines(lines)):
+    for name, value in _SERVER_HEADERS.findall(checked_lines(lines)):
         name = name.lower()  # noqa: PLW2901 - the same name, in small letters
         if name == b"content-length":
             if _LENGTH.fullmatch(value) is None or length is not None:
@@ -71,9 +73,12 @@ def _read(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
     return lines, length, dated, closes
 
 
-KEPT_BYTES: Final = 1024
-_read_again: Final = lru_cache(maxsize=256)(_read)
-"""A cached `_read` for short headers. Most applications repeat them, and parsing is half the cost."""
+MAX_CACHED_HEADER_BYTES: Final = 1024
+_parse_headers_cached: Final = lru_cache(maxsize=256)(_parse_headers)
+"""A cached version of `_parse_headers` for short headers.
+
+Most applications send the same headers repeatedly, and parsing them is half the cost of a response.
+"""
 
 
 class Answer:
@@ -90,13 +95,13 @@ class Answer:
         until_close: whether the end of the connection marks the end of the body.
     """
 
-    __slots__ = ("_chunked", "_head", "_left", "_old", "begun", "keep", "until_close")
+    __slots__ = ("_chunked", "_is_http_10", "_omit_body", "_remaining_bytes", "begun", "keep", "until_close")
 
     def __init__(self, *, head: bool, old: bool, keep: bool) -> None:
-        self._head = head
-        self._old = old
+        self._omit_body = head
+        self._is_http_10 = old
         self._chunked = False
-        self._left: int | None = None  # bytes remaining of the declared length
+        self._remaining_bytes: int | None = None  # bytes remaining of the declared length
         self.keep = keep
         self.begun = False
         self.until_close = False
@@ -114,14 +119,14 @@ class Answer:
         Raises:
             InvalidAnswerError: the status, the lines or the length are invalid.
         """
-        first = _FIRST.get(status)
+        first = _STATUS_LINES.get(status)
         if first is None:
             if not 200 <= status <= 599:
                 raise InvalidAnswerError(f"the application sent the invalid status {status}")
             first = f"HTTP/1.1 {status} \r\n".encode()
         elif status < 200:
             raise InvalidAnswerError(f"the application sent the status {status}, which is not a final status")
-        read = _read_again if len(lines) <= KEPT_BYTES else _read
+        read = _parse_headers_cached if len(lines) <= MAX_CACHED_HEADER_BYTES else _parse_headers
         lines, length, dated, closes = read(lines)
         if closes:
             self.keep = False
@@ -129,20 +134,20 @@ class Answer:
         if status in _WITHOUT_LENGTH and length is not None:
             lines, length = _LENGTH_LINE.sub(b"", lines), None
         end = b""
-        if self._head or bodiless:
+        if self._omit_body or bodiless:
             if status == _RESET_CONTENT:
                 end = b"content-length: 0\r\n"
             elif length is None and whole and body and not bodiless:
                 end = b"content-length: %d\r\n" % len(body)
-            self._head = True
+            self._omit_body = True
             body = b""
         elif length is not None:
-            self._left = length - len(body)
-            if self._left < 0 or (whole and self._left):
+            self._remaining_bytes = length - len(body)
+            if self._remaining_bytes < 0 or (whole and self._remaining_bytes):
                 raise InvalidAnswerError("the application's response does not match its Content-Length")
         elif whole:
             end = b"content-length: %d\r\n" % len(body)
-        elif self._old:
+        elif self._is_http_10:
             self.keep = False
             self.until_close = True
         else:
@@ -153,7 +158,7 @@ class Answer:
             end += b"connection: upgrade\r\n"
         if not self.keep:
             end += b"connection: close\r\n"
-        elif self._old:
+        elif self._is_http_10:
             end += b"connection: keep-alive\r\n"
         self.begun = True
         return b"%b%b%b%b\r\n%b" % (first, lines, b"" if dated else date, end, body)
@@ -163,11 +168,11 @@ class Answer:
 
         Raises `InvalidAnswerError` if the body is longer or shorter than its declared length.
         """
-        if self._head:
+        if self._omit_body:
             return b""
-        if self._left is not None:
-            self._left -= len(body)
-            if self._left < 0 or (last and self._left):
+        if self._remaining_bytes is not None:
+            self._remaining_bytes -= len(body)
+            if self._remaining_bytes < 0 or (last and self._remaining_bytes):
                 raise InvalidAnswerError("the application's response does not match its Content-Length")
             return body
         if not self._chunked:
@@ -176,7 +181,7 @@ class Answer:
         return content + b"0\r\n\r\n" if last else content
 
 
-def own_answer(status: int, words: str, date: bytes, *, head: bool = False) -> bytes:
+def error_response(status: int, words: str, date: bytes, *, head: bool = False) -> bytes:
     """Serialize an error response from the node itself, which closes the connection."""
     body = f"{status} {HTTPStatus(status).phrase}: {words}\n".encode()
     lines = b"content-type: text/plain; charset=utf-8\r\n"

@@ -18,16 +18,16 @@ from __future__ import annotations
 from collections import deque
 from typing import Final, Generic, TypeVar
 
-__all__ = ["Dispatcher", "Place"]
+__all__ = ["Dispatcher", "WorkerSlot"]
 
 R = TypeVar("R")
 
-TOGETHER: Final = 16
+MAX_BATCH_SIZE: Final = 16
 """The maximum number of requests in one batch."""
 BATCH_SECONDS: Final = 0.05
 
 
-class Place:
+class WorkerSlot:
     """A process, as the dispatcher sees it.
 
     Attributes:
@@ -47,10 +47,10 @@ class Place:
 
     def took(self, count: int, seconds: float) -> None:
         """Adjust the batch size from the duration of the process's last `count` requests."""
-        self.together = max(1, min(TOGETHER, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
+        self.together = max(1, min(MAX_BATCH_SIZE, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
 
 
-P = TypeVar("P", bound=Place)
+P = TypeVar("P", bound=WorkerSlot)
 
 
 class Dispatcher(Generic[P, R]):
@@ -79,7 +79,7 @@ class Dispatcher(Generic[P, R]):
         if best is None:
             self.waiting.append(request)
             return None
-        self._give(best)
+        self._assign_request(best)
         return best
 
     def free(self, place: P) -> list[R]:
@@ -91,17 +91,17 @@ class Dispatcher(Generic[P, R]):
         share = 1 if self._once else min(place.together, -(-len(waiting) // len(self.places)))
         given = [waiting.popleft() for _ in range(share)]
         for _ in given:
-            self._give(place)
+            self._assign_request(place)
         return given
 
-    def _give(self, place: P) -> None:
+    def _assign_request(self, place: P) -> None:
         place.busy = place.used = True
         place.open += 1
         if self._once:
             self.places.remove(place)
 
     def withdraw(self, request: R) -> bool:
-        """Remove a request whose client has gone; returns whether the request was still waiting."""
+        """Remove a request whose client has disconnected. Return whether the request was still queued."""
         try:
             self.waiting.remove(request)
         except ValueError:
@@ -109,7 +109,7 @@ class Dispatcher(Generic[P, R]):
         return True
 
     def add(self, place: P) -> list[R]:
-        """Add a process that has started; returns its first requests."""
+        """Add a process that has started, and return its first batch of requests."""
         self.places.append(place)
         return self.free(place)
 

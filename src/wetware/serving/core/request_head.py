@@ -18,15 +18,22 @@ from functools import lru_cache
 from typing import Final
 from urllib.parse import unquote
 
-__all__ = ["HEAD", "HEADERS", "RefusedError", "check_size", "read_head", "too_long"]
+__all__ = [
+    "MAX_HEADER_BYTES",
+    "MAX_HEADER_COUNT",
+    "RefusedError",
+    "check_size",
+    "headers_too_long_error",
+    "read_head",
+]
 
-HEAD: Final = 64 * 1024
+MAX_HEADER_BYTES: Final = 64 * 1024
 """The maximum size of a request line and headers."""
-HEADERS: Final = 128
+MAX_HEADER_COUNT: Final = 128
 
 _HOST: Final = re.compile(rb"(?:\[[0-9A-Fa-fv:.]+\]|[\w.~!$&'()*+,;=%-]*)(?::[0-9]*)?", re.ASCII)
-_WHOLE_URL: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
-_READ_HERE: Final = frozenset({b"host", b"content-length", b"transfer-encoding", b"expect"})
+_ABSOLUTE_URL: Final = re.compile(rb"[A-Za-z][A-Za-z0-9+.-]*://([^/?]+)(.*)", re.DOTALL)
+_INSPECTED_HEADERS: Final = frozenset({b"host", b"content-length", b"transfer-encoding", b"expect"})
 
 
 class RefusedError(Exception):
@@ -38,12 +45,15 @@ class RefusedError(Exception):
         self.words = words
 
 
-Head = tuple[str, bytes, bytes, int, bool, bool]
-"""The path, decoded and as it was sent; the query; the length of the body, 0 where the head names none;
-whether the body comes in chunks; whether the client waits for `100 Continue` before it sends the body."""
+ParsedRequest = tuple[str, bytes, bytes, int, bool, bool]
+"""The parsed request line and headers.
+
+The items are: the decoded path, the raw path, the query string, the declared body length (0 if absent),
+whether the body is chunked, and whether the client waits for `100 Continue` before it sends the body.
+"""
 
 
-def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, bytes]]) -> Head:
+def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, bytes]]) -> ParsedRequest:
     """Parse the head of a request.
 
     Args:
@@ -58,7 +68,7 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
     hosts = length = 0
     chunked = expects = False
     for name, value in headers:
-        if name in _READ_HERE:
+        if name in _INSPECTED_HEADERS:
             if name == b"host":
                 hosts += 1
                 if not _is_host(value):
@@ -71,8 +81,8 @@ def read_head(method: str, url: bytes, version: str, headers: list[tuple[bytes, 
                 raise RefusedError(501, "unsupported Transfer-Encoding: only chunked is supported")
             else:
                 chunked = True
-    if len(headers) > HEADERS:
-        raise RefusedError(431, f"too many request headers (maximum {HEADERS})")
+    if len(headers) > MAX_HEADER_COUNT:
+        raise RefusedError(431, f"too many request headers (maximum {MAX_HEADER_COUNT})")
     if hosts != 1 and (hosts or version != "1.0"):
         raise RefusedError(400, "a request must have exactly one Host header")
     if b"#" in url:
@@ -89,17 +99,17 @@ def _is_host(text: bytes) -> bool:
 
 def check_size(url: bytes, headers: list[tuple[bytes, bytes]]) -> None:
     """Raise `RefusedError` if the request line and headers are too large."""
-    if len(url) + sum(len(name) + len(value) for name, value in headers) > HEAD:
-        raise too_long(len(url))
+    if len(url) + sum(len(name) + len(value) for name, value in headers) > MAX_HEADER_BYTES:
+        raise headers_too_long_error(len(url))
 
 
-def too_long(target: int) -> RefusedError:
-    """Return the error for an oversized request head. `target` is the length of its URL."""
-    if 2 * target > HEAD:
+def headers_too_long_error(target: int) -> RefusedError:
+    """Return the error for an oversized request line or headers. `target` is the length of the URL."""
+    if 2 * target > MAX_HEADER_BYTES:
         return RefusedError(
-            414, f"the URL is too long (maximum {HEAD} bytes for the request line and headers)"
+            414, f"the URL is too long (maximum {MAX_HEADER_BYTES} bytes for the request line and headers)"
         )
-    return RefusedError(431, f"the request headers are too large (maximum {HEAD} bytes)")
+    return RefusedError(431, f"the request headers are too large (maximum {MAX_HEADER_BYTES} bytes)")
 
 
 def _target(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> bytes:
@@ -108,7 +118,7 @@ def _target(method: str, url: bytes, headers: list[tuple[bytes, bytes]]) -> byte
         raise RefusedError(501, "CONNECT is not supported: this server is not a proxy")
     if url == b"*" and method == "OPTIONS":
         return url
-    whole = _WHOLE_URL.fullmatch(url)
+    whole = _ABSOLUTE_URL.fullmatch(url)
     if whole is None or not _is_host(whole[1]):
         raise RefusedError(400, "invalid request target")
     headers[:] = [(b"host", whole[1]), *(pair for pair in headers if pair[0] != b"host")]

@@ -63,39 +63,56 @@ STATUS: Final = struct.Struct("<HH")
 
 # Records to the application. Each docstring lists the tuple's items after the kind.
 REQUEST: Final = 0
-"""number, method, path, raw path, query, version, headers, client, server, scheme, body, more body."""
+"""An HTTP request.
+
+Fields: request number, method, path, raw path, query, version, headers, client, server, scheme, body, and
+whether more of the body follows.
+"""
 PART: Final = 1
-"""number, body data, whether more follows."""
+"""A chunk of a body. Fields: request number, data, and whether more data follows."""
 GONE: Final = 2
-"""number: the client is gone, so no response is needed. A WebSocket adds its close code and reason."""
+"""The client has disconnected, so no response is needed.
+
+Fields: request number and, for a WebSocket, the close code and reason.
+"""
 TAKEN: Final = 3
-"""number, bytes consumed. From the application, the count is a `LENGTH`, and 0 means "waiting for data"."""
+"""A flow control acknowledgement. Fields: request number, and the number of bytes consumed.
+
+When the application sends this record, the count is a `LENGTH`, and 0 means that it is waiting for data.
+"""
 OPEN: Final = 4
-"""number, path, raw path, query, version, headers, client, server, scheme, subprotocols: a WebSocket."""
+"""A request to open a WebSocket.
+
+Fields: request number, path, raw path, query, version, headers, client, server, scheme, subprotocols.
+"""
 MORE: Final = 5
-"""number, a WebSocket message as text or bytes."""
+"""A WebSocket message from the client. Fields: request number, and the message as text or bytes."""
 LEFT: Final = 7
-"""number: the client has half-closed the connection, and may be gone. A response is still accepted."""
+"""The client has half-closed the connection, but may still read the response. Field: request number."""
 STOP: Final = 6
-"""No fields: no more requests follow. The application exits once all have their responses."""
+"""No more requests will follow, so the application exits after its last response. There are no fields."""
 
 # Records from the application. Each docstring describes the payload.
 ANSWER: Final = 16
-"""A `STATUS`, header lines and the whole body."""
+"""A complete response. The payload is a `STATUS`, the header lines and the whole body."""
 BEGIN: Final = 17
-"""A `STATUS`, header lines and the start of the body; more follows."""
+"""The start of a streamed response. The payload is a `STATUS`, the header lines and the first body chunk."""
 READ: Final = 18
-"""Empty, with no request: the application has read all records, but has no response yet."""
+"""The application has read all records, but has no response yet. There is no payload or request number."""
 READY: Final = 19
-"""Empty, with no request: the application has started."""
+"""The application has started. There is no payload or request number."""
 FAILED: Final = 20
-"""Empty: the application has failed, and the response is missing or incomplete."""
+"""The application has failed, and the response is missing or incomplete. There is no payload."""
 ACCEPT: Final = 21
-"""Accepts a WebSocket: a `STATUS` (with the subprotocol's length as status), header lines, subprotocol."""
+"""The application accepts a WebSocket.
+
+The payload is a `STATUS` whose status field holds the subprotocol's length, then the header lines, and then
+the subprotocol.
+"""
 TEXT: Final = 22
 """A text message."""
 CLOSE: Final = 23
-"""Closes a WebSocket: the close code as a `LENGTH`, and the reason."""
+"""The application closes a WebSocket. The payload is the close code as a `LENGTH`, and then the reason."""
 WHOLE: Final = 24
 """The last chunk of a body."""
 TEXT_BEGIN: Final = 25

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["NODE", "UNCLAIMED", "Access", "Hold", "Viewer"]
+__all__ = ["NODE_VIEWER", "UNCLAIMED", "Access", "Hold", "Viewer"]
 
 
 class Hold(NamedTuple):
@@ -39,7 +39,10 @@ class Hold(NamedTuple):
 
 
 UNCLAIMED: Final = Hold("", "named", private=True)
-"""The hold that earlier versions put on named blobs. Until its owner is known, the CID gives read access."""
+"""The hold that earlier versions put on blobs that the key-value store refers to.
+
+Until the owner of such a blob is known, any account that knows its CID can read it.
+"""
 
 
 class Access(NamedTuple):
@@ -62,13 +65,14 @@ class Access(NamedTuple):
 
 
 class Viewer(NamedTuple):
-    """An account, with the rights to blobs that its grant gives.
+    """An account, together with its rights to read, list and remove blobs.
 
     Attributes:
         account: the account; empty for the node itself, which can read everything.
-        shared: whether it can read other accounts' blobs that are not private.
-        private: whether the blobs that it sends or pins are private.
-        operator: whether it also lists other accounts' unpinned blobs, and can remove their shared pins.
+        shared: whether the account can read other accounts' blobs that are not private.
+        private: whether the blobs that the account sends or pins are private.
+        operator: whether the account can also list other accounts' unpinned blobs, and remove their shared
+            pins.
     """
 
     account: str
@@ -83,11 +87,14 @@ class Viewer(NamedTuple):
         return access.unclaimed or (self.shared and not access.private)
 
     def can_fetch(self, access: Access) -> bool:
-        """Return True if this account can have nodes replicate the blob, even if it cannot read it."""
+        """Return True if this account may replicate the blob to other nodes.
+
+        This does not imply read access.
+        """
         return self.can_read(access) or (self.shared and access.session)
 
     def can_list(self, holds: Sequence[Hold]) -> bool:
-        """Return True if listings show the blob, which is not a saved session, to this account."""
+        """Return True if this account sees the blob in listings. The blob must not be a saved session."""
         if not self.account or any(hold.owner == self.account for hold in holds):
             return True
         if self.operator:
@@ -96,4 +103,4 @@ class Viewer(NamedTuple):
         return self.shared and any(not hold.private and hold.kind != "cached" for hold in holds)
 
 
-NODE: Final = Viewer("", shared=True, private=False, operator=True)
+NODE_VIEWER: Final = Viewer("", shared=True, private=False, operator=True)

@@ -58,7 +58,7 @@ class BlobCid:
     def parse(cls, text: str) -> BlobCid:
         """Parse the text form. Raises `LocalError` if it is not a blob CID."""
         if not text.startswith("z") or len(text) > _MAX_TEXT_LENGTH:
-            raise LocalError(f"invalid blob CID {text[:12]!r}…: blob CIDs start with {str(_EXAMPLE)[:6]}")
+            raise LocalError(f"invalid blob CID {text[:12]!r}…: blob CIDs start with {str(_EXAMPLE_CID)[:6]}")
         return cls(b58decode(text[1:]))
 
     @classmethod
@@ -92,4 +92,4 @@ class BlobCid:
         return hash(self.binary)
 
 
-_EXAMPLE: Final = BlobCid(_PREFIX + bytes(DIGEST_SIZE))
+_EXAMPLE_CID: Final = BlobCid(_PREFIX + bytes(DIGEST_SIZE))

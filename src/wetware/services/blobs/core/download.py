@@ -28,19 +28,19 @@ from wetware.services.blobs.core.manifest import AT_ONCE
 if TYPE_CHECKING:
     from collections.abc import Hashable, Sequence
 
-__all__ = ["AT_ONCE", "Ask", "Download"]
+__all__ = ["AT_ONCE", "Download", "PieceRequest"]
 
 MAX_PIECES_PER_REQUEST: Final = 1024
 """The maximum number of pieces in one request."""
 MAX_CONSECUTIVE_FAILURES: Final = 3
 HEDGE_DELAY_SECONDS: Final = 2.0
-"""After this long, a piece that is in flight may also be requested from another holder."""
+"""The delay after which a pending request is also sent to a second holder."""
 
-_WANTED, _ASKED, _HERE = 0, 2, 1
+_MISSING, _REQUESTED, _PRESENT = 0, 2, 1
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Ask:
+class PieceRequest:
     """A request to a holder for consecutive pieces, sent at time `at`."""
 
     holder: Hashable
@@ -82,13 +82,13 @@ class Download:
         self._states = bytearray(here)
         self._start = start % max(len(sizes), 1)
         self._holders: dict[Hashable, _Holder] = {}
-        self._asks: dict[Ask, None] = {}
+        self._requests: dict[PieceRequest, None] = {}
         self.received = 0
-        self.left = self._states.count(_WANTED)
+        self.left = self._states.count(_MISSING)
 
     # --- holders ---
     def offer(self, holder: Hashable, pieces: bytes | None) -> None:
-        """Add a holder or update its pieces, given as a bitmap, or as None if it has all of them.
+        """Add a holder, or update the bitmap of the pieces that it has. None means that it has all pieces.
 
         A holder that was dropped stays dropped.
         """
@@ -105,20 +105,20 @@ class Download:
         ]
 
     @property
-    def hopeless(self) -> bool:
+    def is_stalled(self) -> bool:
         """Whether pieces are missing, and no holder can currently supply them."""
         return (
             bool(self.left)
-            and not self._asks
+            and not self._requests
             and not any(self.next(name, 0.0, look=True) for name in self._holders)
         )
 
-    def story(self) -> dict[Hashable, str]:
+    def drop_reasons(self) -> dict[Hashable, str]:
         """Return the dropped holders, each with the reason."""
         return {name: holder.why for name, holder in self._holders.items() if holder.why}
 
     # --- requests ---
-    def next(self, name: Hashable, now: float, *, look: bool = False) -> Ask | None:
+    def next(self, name: Hashable, now: float, *, look: bool = False) -> PieceRequest | None:
         """Return the next request for a holder, or None if there is none for now.
 
         Args:
@@ -129,7 +129,7 @@ class Download:
         holder = self._holders[name]
         if holder.why:
             return None
-        first = self._find(holder)
+        first = self._next_missing_piece(holder)
         if first < 0:
             return None if look else self._hedge(name, holder, now)
         last = first + 1
@@ -137,58 +137,58 @@ class Download:
         while (
             last < len(self._states)
             and last - first < MAX_PIECES_PER_REQUEST
-            and self._states[last] == _WANTED
+            and self._states[last] == _MISSING
             and size + self._sizes[last] <= AT_ONCE
             and holder.has(last)
         ):
             size += self._sizes[last]
             last += 1
-        ask = Ask(name, first, last - first, now)
+        ask = PieceRequest(name, first, last - first, now)
         if not look:
-            self._states[first:last] = bytes((_ASKED,)) * (last - first)
-            self._asks[ask] = None
+            self._states[first:last] = bytes((_REQUESTED,)) * (last - first)
+            self._requests[ask] = None
         return ask
 
-    def _find(self, holder: _Holder) -> int:
+    def _next_missing_piece(self, holder: _Holder) -> int:
         """Return the next missing piece that a holder has, or -1."""
         if holder.pieces is None:
-            at = self._states.find(_WANTED, self._start)
-            return at if at >= 0 else self._states.find(_WANTED, 0, self._start)
+            at = self._states.find(_MISSING, self._start)
+            return at if at >= 0 else self._states.find(_MISSING, 0, self._start)
         # Use integer bitmaps: there may be many pieces, and this is called often.
-        wanted = int(self._states[::-1].translate(_AS_BITS) or b"0", 2)
+        wanted = int(self._states[::-1].translate(_MISSING_TO_BIT) or b"0", 2)
         both = wanted & int.from_bytes(holder.pieces, "little")
         behind = both >> self._start << self._start
         return _lowest_bit(behind or both)
 
-    def _hedge(self, name: Hashable, holder: _Holder, now: float) -> Ask | None:
+    def _hedge(self, name: Hashable, holder: _Holder, now: float) -> PieceRequest | None:
         """Return a duplicate of a request that another holder has been slow to answer (invariant 1)."""
-        for slow in self._asks:
+        for slow in self._requests:
             if now - slow.at < HEDGE_DELAY_SECONDS:
                 return None  # the remaining requests are newer
             numbers = range(slow.first, slow.first + slow.count)
-            others = [ask for ask in self._asks if ask.first == slow.first]
+            others = [ask for ask in self._requests if ask.first == slow.first]
             if slow.holder != name and len(others) == 1 and all(map(holder.has, numbers)):
-                ask = Ask(name, slow.first, slow.count, now)
-                self._asks[ask] = None
+                ask = PieceRequest(name, slow.first, slow.count, now)
+                self._requests[ask] = None
                 return ask
         return None
 
     # --- responses ---
-    def is_needed(self, ask: Ask) -> bool:
-        """Return whether any piece of a request is still missing; another holder may have sent them."""
-        return self._states.find(_ASKED, ask.first, ask.first + ask.count) >= 0
+    def is_needed(self, ask: PieceRequest) -> bool:
+        """Return whether any piece of a request is still missing, or all have arrived from another holder."""
+        return self._states.find(_REQUESTED, ask.first, ask.first + ask.count) >= 0
 
-    def arrived(self, ask: Ask) -> None:
+    def arrived(self, ask: PieceRequest) -> None:
         """Record that the requested pieces have arrived and were verified."""
-        del self._asks[ask]
+        del self._requests[ask]
         self._holders[ask.holder].failures = 0
         for number in range(ask.first, ask.first + ask.count):
-            if self._states[number] != _HERE:
-                self._states[number] = _HERE
+            if self._states[number] != _PRESENT:
+                self._states[number] = _PRESENT
                 self.received += self._sizes[number]
                 self.left -= 1
 
-    def failed(self, ask: Ask, why: str) -> None:
+    def failed(self, ask: PieceRequest, why: str) -> None:
         """Record that a request failed."""
         self._requeue(ask)
         holder = self._holders[ask.holder]
@@ -196,22 +196,22 @@ class Download:
         if holder.failures >= MAX_CONSECUTIVE_FAILURES:
             holder.why = why
 
-    def lied(self, ask: Ask, why: str) -> None:
+    def lied(self, ask: PieceRequest, why: str) -> None:
         """Record that a holder sent corrupt data, and drop the holder."""
         self._requeue(ask)
         self._holders[ask.holder].why = why
 
-    def _requeue(self, ask: Ask) -> None:
-        del self._asks[ask]
+    def _requeue(self, ask: PieceRequest) -> None:
+        del self._requests[ask]
         in_flight = {
-            number for other in self._asks for number in range(other.first, other.first + other.count)
+            number for other in self._requests for number in range(other.first, other.first + other.count)
         }
         for number in range(ask.first, ask.first + ask.count):
-            if self._states[number] == _ASKED and number not in in_flight:
-                self._states[number] = _WANTED
+            if self._states[number] == _REQUESTED and number not in in_flight:
+                self._states[number] = _MISSING
 
 
-_AS_BITS: Final = bytes(ord("1" if state == _WANTED else "0") for state in range(256))
+_MISSING_TO_BIT: Final = bytes(ord("1" if state == _MISSING else "0") for state in range(256))
 
 
 def _lowest_bit(bits: int) -> int:

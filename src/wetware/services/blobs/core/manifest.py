@@ -55,7 +55,7 @@ MAX_FILES: Final = 100_000
 MAX_PIECES: Final = 1 << 19
 """The maximum number of pieces in a blob: 128 GiB of data, with a 16 MiB manifest."""
 MAX_SIZE: Final = MAX_PIECES * PIECE
-MAX_BYTES: Final = 48 << 20
+MAX_MANIFEST_BYTES: Final = 48 << 20
 """The maximum size of a manifest, which is sent as one message."""
 MAX_PATH: Final = 4000
 MAX_NAME: Final = 255
@@ -98,7 +98,7 @@ class Content:
 
     @property
     def key(self) -> str:
-        """The file name of this content in a blob store."""
+        """The name of the file in which a blob store keeps this content."""
         return digest_of(self.size.to_bytes(8, "little") + self.pieces).hex()
 
     def digest(self, number: int) -> bytes:
@@ -150,14 +150,16 @@ class Manifest:
         self.entries = sorted(entries, key=_path_components)
         self.directory = directory
         if not directory and (len(self.entries) != 1 or self.entries[0].path or self.entries[0].directory):
-            raise InvalidManifestError("a single-file blob must have exactly one entry, with an empty path")
+            raise InvalidManifestError(
+                "invalid manifest: a single-file blob must have exactly one entry, with an empty path"
+            )
         if len(self.entries) > MAX_FILES:
             raise LimitError(f"a blob can have at most {MAX_FILES} files", limit="files", allowed=MAX_FILES)
         if directory:
             _check_paths(self.entries)
         for entry in self.entries:
             if len(entry.pieces) != -(-entry.size // PIECE) * DIGEST_SIZE or (entry.directory and entry.size):
-                raise InvalidManifestError(f"the pieces of {entry.path[:60]!r} do not match its size")
+                raise InvalidManifestError(f"the chunk count of {entry.path[:60]!r} does not match its size")
         self._starts = [0, *accumulate(len(entry.pieces) // DIGEST_SIZE for entry in self.entries)]
         self.count = self._starts[-1]
         if self.count > MAX_PIECES:
@@ -175,15 +177,17 @@ class Manifest:
             InvalidManifestError: the bytes are not a valid manifest.
             LimitError: the manifest or its blob is too large.
         """
-        if len(content) > MAX_BYTES:
-            raise LimitError("the manifest of a blob is too large", limit="manifest", allowed=MAX_BYTES)
+        if len(content) > MAX_MANIFEST_BYTES:
+            raise LimitError(
+                "the manifest of a blob is too large", limit="manifest", allowed=MAX_MANIFEST_BYTES
+            )
         if len(content) % 8 or not content:
             raise InvalidManifestError("invalid blob manifest: wrong length")
         try:
             root = MessageReader([bytes(content)]).root(Written)
             if root.piece_size != PIECE:
                 raise InvalidManifestError(
-                    f"the blob has pieces of {root.piece_size} bytes, but this version supports only {PIECE}"
+                    f"the blob has chunks of {root.piece_size} bytes, but this version supports only {PIECE}"
                 )
             if len(root.entries) > MAX_FILES:
                 raise LimitError(
@@ -254,7 +258,10 @@ class Manifest:
                 yield rest
 
     def contents(self) -> dict[str, int]:
-        """Map the key of each non-empty content to the index of the first file that has it."""
+        """Return a mapping from each content key to the index of the first file with that content.
+
+        Empty files are omitted.
+        """
         found: dict[str, int] = {}
         for number, entry in enumerate(self.entries):
             if entry.size:

@@ -31,7 +31,7 @@ State = Literal["live", "lost", "deleted"]
 
 ENTRIES: Final = "stored capabilities"
 NAMES: Final = "bytes of their names"
-"""The name of the quota for the bytes of names."""
+"""The name of the quota for the total size of capability names."""
 MAX_NAME: Final = 255
 PAGE_SIZE: Final = 1000
 """The maximum number of entries in one response."""
@@ -55,9 +55,9 @@ class Change(NamedTuple):
 
 
 class _Entry(Generic[C]):
-    """An entry. Its capability is None once it is lost.
+    """An entry of the table. `capability` becomes None when the provider is lost.
 
-    `revision` is that of its last change: when it was set, or when it was lost.
+    `revision` is the revision at which the entry was last set or marked as lost.
     """
 
     __slots__ = ("capability", "quota", "revision", "size", "version")
@@ -81,7 +81,7 @@ class Table(Generic[C]):
         self._entries: dict[str, _Entry[C]] = {}
         self._names: list[str] = []  # sorted
         self._deleted: dict[str, int] = {}  # name -> revision, oldest first
-        self._forgotten = 0
+        self._compacted_revision = 0
         """The revision of the newest deletion that is no longer retained."""
         self._log: list[tuple[int, str]] = []
         """The changes, oldest first. A later change to the same name makes an item obsolete."""
@@ -134,7 +134,7 @@ class Table(Generic[C]):
 
         Returns None if deletions from that time were discarded. The caller must then list everything again.
         """
-        if not self._forgotten <= since <= self.revision:
+        if not self._compacted_revision <= since <= self.revision:
             return None
         found: list[Change] = []
         for revision, name in islice(self._log, bisect_right(self._log, since, key=_revision), None):
@@ -168,10 +168,10 @@ class Table(Generic[C]):
         if old is None:
             insort(self._names, name)
         else:
-            _count(old, -1)
-        revision = self._next(name)
+            _adjust_quota(old, -1)
+        revision = self._log_change(name)
         entry = self._entries[name] = _Entry(capability, revision, quota, size)
-        _count(entry, 1)
+        _adjust_quota(entry, 1)
         return revision
 
     def check(self, name: str, quota: Quota) -> int:
@@ -181,15 +181,15 @@ class Table(Generic[C]):
             raise LocalError(f"a capability name must be 1 to {MAX_NAME} bytes long, not {size}")
         old = self._entries.get(name)
         if old is not None:
-            _count(old, -1)
+            _adjust_quota(old, -1)
         try:
-            self._make_room(name, quota, size)
+            self._ensure_capacity(name, quota, size)
         finally:
             if old is not None:
-                _count(old, 1)
+                _adjust_quota(old, 1)
         return size
 
-    def _make_room(self, name: str, quota: Quota, size: int) -> None:
+    def _ensure_capacity(self, name: str, quota: Quota, size: int) -> None:
         if quota.fits(ENTRIES) and quota.fits(NAMES, size):
             return
         lost = sorted(
@@ -206,17 +206,20 @@ class Table(Generic[C]):
             quota.add(kind, -amount)
 
     def delete(self, name: str, version: int = 0) -> bool:
-        """Delete an entry if it has this version (any, for 0). Return whether it was deleted."""
+        """Delete an entry if it has this version, and return whether it was deleted.
+
+        Version 0 matches any.
+        """
         entry = self._entries.get(name)
         if entry is None or version not in (0, entry.version):
             return False
         del self._entries[name]
         del self._names[bisect_left(self._names, name)]
-        _count(entry, -1)
-        self._deleted[name] = self._next(name)
+        _adjust_quota(entry, -1)
+        self._deleted[name] = self._log_change(name)
         if len(self._deleted) > MAX_TOMBSTONES:
             oldest = next(iter(self._deleted))
-            self._forgotten = self._deleted.pop(oldest)
+            self._compacted_revision = self._deleted.pop(oldest)
         return True
 
     def lose(self, name: str, capability: C) -> bool:
@@ -225,7 +228,7 @@ class Table(Generic[C]):
         if entry is None or entry.capability is None or entry.capability is not capability:
             return False
         entry.capability = None
-        entry.revision = self._next(name)
+        entry.revision = self._log_change(name)
         return True
 
     def forget(self, quota: Quota) -> list[str]:
@@ -235,7 +238,7 @@ class Table(Generic[C]):
             self.delete(name)
         return names
 
-    def _next(self, name: str) -> int:
+    def _log_change(self, name: str) -> int:
         self.revision += 1
         log = self._log
         log.append((self.revision, name))
@@ -249,6 +252,6 @@ def _revision(change: tuple[int, str]) -> int:
     return change[0]
 
 
-def _count(entry: _Entry[C], sign: int) -> None:
+def _adjust_quota(entry: _Entry[C], sign: int) -> None:
     entry.quota.add(ENTRIES, sign)
     entry.quota.add(NAMES, sign * entry.size)

@@ -32,8 +32,8 @@ if TYPE_CHECKING:
 __all__ = ["BYTES", "CALLS", "Case", "Channel", "Item", "Operation", "Outcome", "start", "withdraw"]
 
 V = TypeVar("V")
-End = Literal["closed", "abandoned"]
-How = Literal["sent", "received", "closed", "abandoned"]
+EndReason = Literal["closed", "abandoned"]
+OutcomeKind = Literal["sent", "received", "closed", "abandoned"]
 
 BYTES: Final = "bytes in channels"
 CALLS: Final = "waiting channel operations"
@@ -83,7 +83,7 @@ class Operation:
 
     @property
     def waits(self) -> bool:
-        """Whether one of the cases can currently be chosen."""
+        """Whether the operation is still waiting, that is, neither completed nor reserved."""
         return not self.done and not self.reserved
 
 
@@ -122,7 +122,7 @@ class Outcome(NamedTuple):
 
     operation: Operation
     case: Case[Any]
-    how: How
+    how: OutcomeKind
     item: Item[Any] | None = None
 
 
@@ -135,7 +135,7 @@ class Channel(Generic[V]):
     """
 
     def __init__(self, capacity: int, quota: Quota) -> None:
-        self._end: End | None = None
+        self._end: EndReason | None = None
         self._no_receivers = False
         self._capacity = capacity
         self._quota = quota
@@ -190,7 +190,10 @@ class Channel(Generic[V]):
         self._items[item.number] = self._blocked[item.number] = item
 
     def leave(self, case: Case[V]) -> None:
-        """Withdraw a case. A provisionally taken value stays until its receiver decides."""
+        """Withdraw a case.
+
+        If its value was provisionally taken, the value stays until it is accepted or returned.
+        """
         if case in self._receivers:
             del self._receivers[case]
             self._quota.add(CALLS, -1)
@@ -204,14 +207,14 @@ class Channel(Generic[V]):
             if self._blocked.pop(item.number, None) is not None:
                 self._quota.add(CALLS, -1)
 
-    def settle(self, done: _Done) -> None:
+    def settle(self, done: _StepOutcomes) -> None:
         """Perform every case that can proceed now."""
         if self._end is not None:
             for item in list(self._blocked.values()):
-                if _is_free(item) and item.sender is not None:
+                if _is_available(item) and item.sender is not None:
                     done.add(item.sender, self._end)
-        self._fill(done)
-        while (pair := self._pair()) is not None:
+        self._fill_buffer(done)
+        while (pair := self._next_match()) is not None:
             case, item = pair
             item.taken = True
             if item.sender is not None:
@@ -219,17 +222,17 @@ class Channel(Generic[V]):
             done.add(case, "received", item)
             if not case.operation.approves:
                 self.keep(item, done)
-            self._fill(done)
+            self._fill_buffer(done)
         if self._end is not None and not self._items:
             for case in list(self._receivers):
                 if case.operation.waits:
                     done.add(case, self._end)
 
-    def _fill(self, done: _Done) -> None:
+    def _fill_buffer(self, done: _StepOutcomes) -> None:
         """Move the values of blocked senders into the buffer, while it has space."""
         while self._blocked and len(self) < self._capacity and self._end is None:
             for item in self._blocked.values():
-                if _is_free(item):
+                if _is_available(item):
                     break
             else:
                 return
@@ -240,32 +243,32 @@ class Channel(Generic[V]):
             self._quota.add(CALLS, -1)
             done.add(case, "sent")
 
-    def _pair(self) -> tuple[Case[V], Item[V]] | None:
+    def _next_match(self) -> tuple[Case[V], Item[V]] | None:
         """Return the first waiting receiver and the first value for it, or None.
 
         A select never receives a value that it sends itself.
         """
-        if not self._receivers or (first := self._free()) is None:
+        if not self._receivers or (first := self._first_available()) is None:
             return None
         for case in self._receivers:
             operation = case.operation
             if operation.waits:
                 own = first.sender is not None and first.sender.operation is operation
-                if (item := self._free(besides=operation) if own else first) is not None:
+                if (item := self._first_available(besides=operation) if own else first) is not None:
                     return case, item
         return None
 
-    def _free(self, besides: Operation | None = None) -> Item[V] | None:
+    def _first_available(self, besides: Operation | None = None) -> Item[V] | None:
         """Return the first value that can be received, skipping those that the operation `besides` sends."""
         for item in self._items.values():
             sender = item.sender
-            if _is_free(item) and (sender is None or sender.operation is not besides):
+            if _is_available(item) and (sender is None or sender.operation is not besides):
                 return item
         return None
 
     # --- provisional receives ---
-    def keep(self, item: Item[V], done: _Done) -> None:
-        """Remove a received value for good, and complete its send."""
+    def keep(self, item: Item[V], done: _StepOutcomes) -> None:
+        """Remove a received value permanently, and complete the operation that sent it."""
         self._remove(item)
         if item.sender is not None and not item.sender.operation.done:
             done.add(item.sender, "sent")
@@ -274,13 +277,13 @@ class Channel(Generic[V]):
         """Accept a provisionally taken value, which removes it from the channel."""
         if not item.taken or item.number not in self._items:
             return []
-        done = _Done()
+        done = _StepOutcomes()
         self.keep(item, done)
         done.channels.append(self)
         return done.settled()
 
     def give_back(self, item: Item[V]) -> list[Outcome]:
-        """Return a provisionally taken value to its position."""
+        """Put a provisionally taken value back at its original position in the channel."""
         if not item.taken or item.number not in self._items:
             return []
         item.taken = False
@@ -294,7 +297,7 @@ class Channel(Generic[V]):
         return _settle(*[case.channel for case in operation.cases])
 
 
-class _Done:
+class _StepOutcomes:
     """The outcomes of one step, and the channels in which they may unblock further cases."""
 
     __slots__ = ("channels", "outcomes")
@@ -303,7 +306,7 @@ class _Done:
         self.outcomes: list[Outcome] = []
         self.channels: list[Channel[Any]] = list(channels)
 
-    def add(self, case: Case[Any], how: How, item: Item[Any] | None = None) -> None:
+    def add(self, case: Case[Any], how: OutcomeKind, item: Item[Any] | None = None) -> None:
         """Complete an operation with this case."""
         operation = case.operation
         operation.done, operation.reserved = True, False
@@ -320,12 +323,12 @@ class _Done:
         return self.outcomes
 
 
-def _is_free(item: Item[Any]) -> bool:
+def _is_available(item: Item[Any]) -> bool:
     return not item.taken and (item.sender is None or item.sender.operation.waits)
 
 
 def _settle(*channels: Channel[Any]) -> list[Outcome]:
-    return _Done(*channels).settled()
+    return _StepOutcomes(*channels).settled()
 
 
 def start(operation: Operation) -> list[Outcome]:
@@ -350,7 +353,10 @@ def start(operation: Operation) -> list[Outcome]:
 
 
 def withdraw(operation: Operation) -> list[Outcome]:
-    """Withdraw an operation. A receiver that has provisionally taken its value may still keep it."""
+    """Withdraw an operation.
+
+    If a receiver has provisionally taken its value, the receiver may still accept it.
+    """
     if operation.done:
         return []
     operation.done, operation.reserved = True, False

@@ -21,27 +21,27 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from wetware.errors import LimitError, LocalError
-from wetware.services.http.core.urls import PORTS, Url, joined
+from wetware.services.http.core.urls import PORTS, Url, resolve_location
 from wetware.services.http.core.values import as_bytes
 from wetware.services.outbound.core.destinations import AllowList, Destination, NotPermittedError, Route
 
 __all__ = [
+    "IDEMPOTENT_METHODS",
     "METHODS",
-    "REPEATABLE",
     "Headers",
     "Request",
     "Secrets",
     "body_length",
     "checked_methods",
-    "redirected",
+    "outgoing_headers",
+    "redirect_request",
     "request_head",
-    "sent_headers",
 ]
 
 Headers = tuple[tuple[str, str], ...]
 
 METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
-REPEATABLE: Final = METHODS - {"POST", "PATCH"}
+IDEMPOTENT_METHODS: Final = METHODS - {"POST", "PATCH"}
 """The idempotent methods, which can be retried after a lost connection (RFC 9110, section 9.2.2)."""
 MAX_HEADERS: Final = 128
 MAX_HEADER_BYTES: Final = 64 << 10
@@ -110,7 +110,7 @@ class Secrets:
             for host, headers in by_host.items()
         ]
         for _, headers in self._entries:
-            _check(headers)
+            _check_headers(headers)
 
     def of(self, url: Url, route: Route) -> Headers:
         """Return the secret headers for a URL. Raises `NotPermittedError` if they would be sent in clear."""
@@ -134,7 +134,7 @@ class Secrets:
     def check(self, granted: AllowList) -> None:
         """Raise `LocalError` if a header is configured for a host that is not granted."""
         for entry, _ in self._entries:
-            if not any(entry.meets(other) for other in granted.entries):
+            if not any(entry.overlaps(other) for other in granted.entries):
                 hosts = ", ".join(map(str, granted.entries)) or "nothing"
                 raise LocalError(
                     f"a secret header is configured for {entry}, which is not among the granted hosts: "
@@ -145,14 +145,14 @@ class Secrets:
         return f"<secret headers for {len(self._entries)} hosts>"
 
 
-def sent_headers(request: Request, secret: Headers) -> tuple[Headers, bool]:
+def outgoing_headers(request: Request, secret: Headers) -> tuple[Headers, bool]:
     """Return the headers to send, and whether to decompress the response for the program.
 
     Raises:
         LocalError: a header is invalid.
         LimitError: there are too many headers.
     """
-    _check(request.headers)
+    _check_headers(request.headers)
     replaced = _CONNECTION_HEADERS | {name.lower() for name, _ in secret}
     own = [(name, value) for name, value in request.headers if name.lower() not in replaced]
     names = {name.lower() for name, _ in own}
@@ -190,7 +190,7 @@ def body_length(headers: Headers) -> int | None:
     return int(values[0])
 
 
-def _check(headers: Headers) -> None:
+def _check_headers(headers: Headers) -> None:
     if len(headers) > MAX_HEADERS or sum(len(n) + len(v) for n, v in headers) > MAX_HEADER_BYTES:
         raise LimitError(
             f"too many or too large request headers (maximum {MAX_HEADERS} headers, {MAX_HEADER_BYTES} "
@@ -204,7 +204,7 @@ def _check(headers: Headers) -> None:
             raise LocalError(f"the value of the header {name[:60]} contains a line break")
 
 
-def redirected(request: Request, status: int, location: str | None) -> Request | None:
+def redirect_request(request: Request, status: int, location: str | None) -> Request | None:
     """Return the request that follows a redirect, or None if the response should go to the program.
 
     Raises:
@@ -212,7 +212,7 @@ def redirected(request: Request, status: int, location: str | None) -> Request |
     """
     if status not in _REDIRECTS or not location:
         return None
-    url = joined(request.url, location)
+    url = resolve_location(request.url, location)
     method, headers, body = request.method, request.headers, request.body
     becomes_get = method == "POST" if status in (301, 302) else status == 303 and method != "HEAD"
     if becomes_get:

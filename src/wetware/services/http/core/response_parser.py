@@ -23,7 +23,7 @@ __all__ = ["HEAD_BYTES", "ResponseParser", "ResponseSyntaxError"]
 
 HEAD_BYTES: Final = 128 << 10
 """The maximum size of the headers (including interim responses), of chunk extensions, or of trailers."""
-_AS_SPACES: Final = bytes.maketrans(b"\0\v\f\r\n", b"     ")
+_CONTROL_TO_SPACE: Final = bytes.maketrans(b"\0\v\f\r\n", b"     ")
 """The characters that a value cannot contain, replaced by spaces (RFC 9110, section 5.5)."""
 
 
@@ -48,7 +48,7 @@ class ResponseParser:
 
     __slots__ = (
         "_has_body",
-        "_other_bytes",
+        "_non_body_bytes",
         "_parser",
         "_until_close",
         "complete",
@@ -69,7 +69,7 @@ class ResponseParser:
         )
         self._has_body = has_body
         self._until_close = False
-        self._other_bytes = 0
+        self._non_body_bytes = 0
         self.status = 0
         self.headers: list[tuple[bytes, bytes]] = []
         self.pieces: list[bytes] = []
@@ -96,10 +96,10 @@ class ResponseParser:
         if self.complete:
             self.close()
         elif (self.status, self.size) != before:
-            self._other_bytes = 0
+            self._non_body_bytes = 0
         else:
-            self._other_bytes += len(content)
-            if self._other_bytes > HEAD_BYTES:
+            self._non_body_bytes += len(content)
+            if self._non_body_bytes > HEAD_BYTES:
                 self.close()
                 raise ResponseSyntaxError(f"the headers are larger than {HEAD_BYTES} bytes")
 
@@ -129,7 +129,7 @@ class ResponseParser:
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if not self.status:
-            self.headers.append((name, value.translate(_AS_SPACES).strip(b" \t")))
+            self.headers.append((name, value.translate(_CONTROL_TO_SPACE).strip(b" \t")))
 
     def on_headers_complete(self) -> None:
         parser = self._parser

@@ -20,13 +20,13 @@ _MAGIC: Final = b"\x1f\x8b"
 class Gunzip:
     """Decompresses a gzip stream with one or more members."""
 
-    __slots__ = ("_begun", "_held", "_inflate")
+    __slots__ = ("_inflate", "_leftover", "_started")
 
     def __init__(self) -> None:
         self._inflate = zlib.decompressobj(_GZIP)
-        self._begun = False
+        self._started = False
         # A single byte after a member is not enough to distinguish padding from the next member.
-        self._held = b""
+        self._leftover = b""
 
     def feed(self, content: bytes) -> Iterator[bytes]:
         """Decompress more of the stream, yielding at most `CHUNK_BYTES` bytes at a time.
@@ -34,16 +34,16 @@ class Gunzip:
         Raises:
             RemoteError: the content is not valid gzip.
         """
-        content, self._held = self._held + content, b""
+        content, self._leftover = self._leftover + content, b""
         while content:
             if self._inflate.eof:
                 if len(content) < len(_MAGIC):
-                    self._held = content
+                    self._leftover = content
                     return
                 if not content.startswith(_MAGIC):
                     return  # padding
                 self._inflate = zlib.decompressobj(_GZIP)
-            self._begun = True
+            self._started = True
             try:
                 piece = self._inflate.decompress(content, CHUNK_BYTES)
             except zlib.error:
@@ -56,5 +56,5 @@ class Gunzip:
 
     def finish(self) -> None:
         """Raise `RemoteError` if the gzip stream is truncated. Call this at the end of the body."""
-        if self._begun and not self._inflate.eof:
+        if self._started and not self._inflate.eof:
             raise RemoteError("the gzip response body is truncated")

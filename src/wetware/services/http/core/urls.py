@@ -15,7 +15,7 @@ from wetware.errors import LocalError
 from wetware.services.http.core.values import as_bytes
 from wetware.services.outbound.core.hosts import normal_host, normal_port
 
-__all__ = ["PORTS", "Url", "joined", "parse_url"]
+__all__ = ["PORTS", "Url", "parse_url", "resolve_location"]
 
 PORTS: Final = {"http": 80, "https": 443}
 MAX_URL_LENGTH: Final = 16 << 10
@@ -78,6 +78,6 @@ def parse_url(text: str) -> Url:
     return Url(scheme, normal_host(parts[1]), port, path if path.startswith("/") else f"/{path}")
 
 
-def joined(base: Url, location: str) -> Url:
+def resolve_location(base: Url, location: str) -> Url:
     """Resolve a `Location` header against `base`. Raises `LocalError` if the result is invalid."""
     return parse_url(urljoin(str(base), location.strip()))

@@ -17,7 +17,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address
 from typing import Final
 
-__all__ = ["Address", "parse_literal", "plain", "why_special"]
+__all__ = ["Address", "parse_literal", "special_range_of", "unwrap_ipv4"]
 
 Address = IPv4Address | IPv6Address
 
@@ -60,7 +60,7 @@ _IPV6: Final = [
 _NAT64: Final = IPv6Network("64:ff9b::/96")
 
 
-def plain(address: Address) -> Address:
+def unwrap_ipv4(address: Address) -> Address:
     """Return the IPv4 address embedded in an IPv4-mapped or NAT64 address; otherwise the address itself."""
     if isinstance(address, IPv6Address):
         if address.ipv4_mapped is not None:
@@ -70,9 +70,9 @@ def plain(address: Address) -> Address:
     return address
 
 
-def why_special(address: Address) -> str:
+def special_range_of(address: Address) -> str:
     """Return a description of a special-purpose address, or "" for a public address."""
-    address = plain(address)
+    address = unwrap_ipv4(address)
     if isinstance(address, IPv4Address):
         return next((kind for network, kind in _IPV4 if address in network), "")
     kind = next((kind for network, kind in _IPV6 if address in network), "")

@@ -25,10 +25,10 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import Final
 
 from wetware.errors import LocalError, RemoteError
-from wetware.services.outbound.core.addresses import Address, parse_literal, why_special
+from wetware.services.outbound.core.addresses import Address, parse_literal, special_range_of
 from wetware.services.outbound.core.hosts import normal_host, normal_port
 
-__all__ = ["AllowList", "Destination", "NotPermittedError", "Route", "permitted"]
+__all__ = ["AllowList", "Destination", "NotPermittedError", "Route", "permitted_addresses"]
 
 LOCALHOST: Final = "localhost"
 _LOOPBACK: Final = (IPv4Address("127.0.0.1"), IPv6Address("::1"))
@@ -91,18 +91,18 @@ class Destination:
             if host.startswith("*.") and parse_literal(stem) is not None:
                 raise LocalError(f"invalid host {text[:80]!r}: a wildcard cannot be used with an IP address")
             host = f"*.{stem}" if host.startswith("*.") else stem
-        permitted = None if port == "*" else frozenset([normal_port(port)] if port else ports)
-        if permitted is not None and not permitted:
+        permitted_addresses = None if port == "*" else frozenset([normal_port(port)] if port else ports)
+        if permitted_addresses is not None and not permitted_addresses:
             raise LocalError(f"{text[:80]!r} has no port: use HOST:PORT")
         if not equals:
-            return cls(host, permitted)
+            return cls(host, permitted_addresses)
         there, at = _split(target, text)
         address = parse_literal(there)
         if address is None:
             raise LocalError(
                 f"invalid host {text[:80]!r}: expected an IP address after '=', not {there[:60]!r}"
             )
-        return cls(host, permitted, address, normal_port(at) if at else None)
+        return cls(host, permitted_addresses, address, normal_port(at) if at else None)
 
     def covers(self, host: str, port: int) -> bool:
         """Return whether the entry permits a host (normalized by `normal_host`) and port."""
@@ -110,12 +110,12 @@ class Destination:
             return False
         if self.host == "*":
             address = parse_literal(host)
-            return host != LOCALHOST if address is None else not why_special(address)
+            return host != LOCALHOST if address is None else not special_range_of(address)
         if self.host.startswith("*."):
             return host.endswith(self.host[1:])
         return host == self.host
 
-    def meets(self, other: Destination) -> bool:
+    def overlaps(self, other: Destination) -> bool:
         """Return whether this entry overlaps another."""
         if self.ports is not None and other.ports is not None and not self.ports & other.ports:
             return False
@@ -134,7 +134,7 @@ class Destination:
         return self.host, next(iter(self.ports))
 
     @property
-    def _rank(self) -> tuple[bool, int, bool, bool]:
+    def _specificity(self) -> tuple[bool, int, bool, bool]:
         exact = not self.host.startswith("*")
         return exact, len(self.host), self.address is not None, self.ports is not None
 
@@ -184,10 +184,10 @@ class AllowList:
             named = ", ".join(str(entry) for entry in self.entries[:8]) or "nothing"
             shown = f"[{host}]" if ":" in host else host
             raise NotPermittedError(f"{shown}:{port} was not granted; granted: {named}")
-        return max(entries, key=lambda entry: entry._rank).route(host, port)  # noqa: SLF001 - its own class's
+        return max(entries, key=lambda entry: entry._specificity).route(host, port)  # noqa: SLF001 - its own class's
 
 
-def permitted(
+def permitted_addresses(
     route: Route, resolved: Sequence[str], is_own: Callable[[Address], bool] = lambda _: False
 ) -> list[Address]:
     """Return the resolved addresses that a route may connect to: the public ones.
@@ -208,7 +208,7 @@ def permitted(
         address = parse_literal(text)
         if address is None:  # an address with a zone (`%eth0`) is link-local
             why = why or f"{text[:60]} is link-local"
-        elif kind := why_special(address):
+        elif kind := special_range_of(address):
             why = why or f"{address} is {kind}"
         elif is_own(address):
             why = why or f"{address} is an address of this machine"

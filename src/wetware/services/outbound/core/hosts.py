@@ -42,7 +42,7 @@ def normal_host(text: str) -> str:
         return str(getattr(address, "ipv4_mapped", None) or address)
     name = text.removesuffix(".")
     if not name.isascii():
-        name = _in_ascii(name, text)
+        name = _encode_idna(name, text)
     name = name.lower()
     labels = name.split(".")
     if len(name) > _MAX_NAME_LENGTH or not all(_LABEL.fullmatch(label) for label in labels):
@@ -56,7 +56,7 @@ def normal_host(text: str) -> str:
     return name
 
 
-def _in_ascii(name: str, text: str) -> str:
+def _encode_idna(name: str, text: str) -> str:
     """Encode an internationalized name like a browser (UTS 46), which allows emoji, unlike IDNA 2008."""
     import idna  # imported lazily: its tables are large and rarely needed
 

@@ -10,7 +10,8 @@ Invariants:
    there are no loops and no duplicates.
 3. Each node gives its messages sequence numbers per topic. Missing numbers are counted as lost for each
    subscriber, and repeated numbers are ignored.
-4. A node's list of wanted topics replaces its earlier list, and expires after `WANT_TTL` seconds.
+4. A node's list of wanted topics replaces its earlier list, and expires after `SUBSCRIPTION_TTL_SECONDS`
+   seconds.
 5. A subscriber gets only the messages that are published after it subscribes.
 6. Everything that accounts and other nodes can grow is bounded: topics, names, batches and wanted topics.
 
@@ -37,7 +38,7 @@ __all__ = [
     "BATCH_MESSAGES",
     "MAX_MESSAGE",
     "MAX_TOPICS",
-    "WANT_TTL",
+    "SUBSCRIPTION_TTL_SECONDS",
     "Batch",
     "Hold",
     "Topic",
@@ -51,10 +52,10 @@ MAX_MESSAGE: Final = 1 << 20
 MAX_NAME: Final = 255
 """The maximum size of a topic's name in bytes."""
 MAX_TOPICS: Final = 4096
-"""The maximum number of topics on a node, and of topics that another node may want from it."""
+"""The maximum number of topics on a node. It also limits the topics that another node may subscribe to."""
 BATCH_MESSAGES: Final = 512
 BATCH_BYTES: Final = 256 << 10
-WANT_TTL: Final = 30.0
+SUBSCRIPTION_TTL_SECONDS: Final = 30.0
 
 
 @mypyc_attr(native_class=False)
@@ -113,7 +114,7 @@ class Hold:
         self._kind = kind
         self.topic = topic
 
-    def let_go(self) -> None:
+    def release(self) -> None:
         """Release the hold. Idempotent."""
         topics, self._topics = self._topics, None
         if topics is not None:
@@ -138,12 +139,14 @@ class Topics:
         self.me = me
         self.wanted: dict[str, Topic] = {}
         self.ignored = 0
-        self._draw = draw
+        self._random_id = draw
         self._changed = changed
         self._topics: dict[str, Topic] = {}
         self._pending: dict[Topic, None] = {}
-        self._interest: dict[str, dict[PeerId, None]] = {}  # topic -> the nodes that want it
-        self._wants: dict[PeerId, tuple[float, frozenset[str]]] = {}  # node -> (expiry time, wanted topics)
+        self._peers_by_topic: dict[str, dict[PeerId, None]] = {}  # topic -> the nodes that want it
+        self._peer_subscriptions: dict[
+            PeerId, tuple[float, frozenset[str]]
+        ] = {}  # node -> (expiry time, wanted topics)
 
     def __len__(self) -> int:
         return len(self._topics)
@@ -173,7 +176,7 @@ class Topics:
                     used=len(self._topics),
                     allowed=MAX_TOPICS,
                 )
-            topic = self._topics[name] = Topic(name, self._draw())
+            topic = self._topics[name] = Topic(name, self._random_id())
         topic.holds += 1
         return Hold(self, topic, quota, kind)
 
@@ -208,7 +211,9 @@ class Topics:
         """
         check_sizes(messages)
         _deliver(topic, self.me, messages)
-        if topic.pending or topic.name in self._interest:  # pending messages must have consecutive numbers
+        if (
+            topic.pending or topic.name in self._peers_by_topic
+        ):  # pending messages must have consecutive numbers
             topic.pending += messages
             self._pending[topic] = None
         topic.number += len(messages)
@@ -223,7 +228,7 @@ class Topics:
         """Return the batches to send, each with its receiving nodes, in publishing order."""
         out = []
         for topic in self._pending:
-            peers = list(self._interest.get(topic.name, ()))
+            peers = list(self._peers_by_topic.get(topic.name, ()))
             messages, topic.pending = topic.pending, []
             number = topic.number - len(messages)
             if peers:
@@ -240,16 +245,16 @@ class Topics:
 
     # --- other nodes ---
     def wants(self, peer: PeerId, names: Iterable[str], now: float) -> None:
-        """Replace the list of topics that another node wants from this node.
+        """Replace the list of topics that another node subscribes to.
 
         Raises:
-            LimitError: the list is too long. The earlier one stays in effect.
+            LimitError: the list is too long. The earlier list stays in effect.
             LocalError: a name is invalid.
         """
         wanted = frozenset(names)
         if len(wanted) > MAX_TOPICS:
             raise LimitError(
-                f"{len(wanted)} topics are too many: {MAX_TOPICS} are allowed",
+                f"too many topics: {len(wanted)} (maximum {MAX_TOPICS})",
                 limit="topics",
                 used=len(wanted),
                 allowed=MAX_TOPICS,
@@ -258,35 +263,35 @@ class Topics:
             check_name(name)
         self._replace(peer, wanted)
         if wanted:
-            self._wants[peer] = now + WANT_TTL, wanted
+            self._peer_subscriptions[peer] = now + SUBSCRIPTION_TTL_SECONDS, wanted
 
     def forget(self, peer: PeerId) -> None:
-        """Remove the wanted topics of a node that is gone."""
+        """Remove the subscriptions of a node that is gone."""
         self._replace(peer, frozenset())
 
     def expire(self, now: float) -> list[PeerId]:
-        """Remove the lists that were not renewed in time, and return their nodes."""
-        late = [peer for peer, (until, _) in self._wants.items() if until <= now]
+        """Remove the subscriptions that other nodes did not renew in time, and return those nodes."""
+        late = [peer for peer, (until, _) in self._peer_subscriptions.items() if until <= now]
         for peer in late:
             self.forget(peer)
         return late
 
     def interested(self, name: str) -> list[PeerId]:
-        """Return the other nodes that want a topic."""
-        return list(self._interest.get(name, ()))
+        """Return the other nodes that subscribe to a topic."""
+        return list(self._peers_by_topic.get(name, ()))
 
     def _replace(self, peer: PeerId, wanted: frozenset[str]) -> None:
-        _, before = self._wants.pop(peer, (0.0, frozenset[str]()))
+        _, before = self._peer_subscriptions.pop(peer, (0.0, frozenset[str]()))
         for name in before - wanted:
-            peers = self._interest[name]
+            peers = self._peers_by_topic[name]
             del peers[peer]
             if not peers:
-                del self._interest[name]
+                del self._peers_by_topic[name]
         for name in wanted - before:
-            self._interest.setdefault(name, {})[peer] = None
+            self._peers_by_topic.setdefault(name, {})[peer] = None
 
     def received(self, peer: PeerId, batch: Batch) -> None:
-        """Deliver a batch from the node that published it, and count gaps."""
+        """Deliver another node's batch to the local subscribers, and count any missed messages."""
         topic = self.wanted.get(batch.topic)
         messages = batch.messages
         if topic is None:
@@ -305,7 +310,7 @@ class Topics:
         _deliver(topic, peer, messages)
         topic.seen[peer] = batch.stream, max(expected, batch.first + len(batch.messages))
 
-    def unheard(self, peer: PeerId) -> None:
+    def forget_sequence_numbers(self, peer: PeerId) -> None:
         """Forget the sequence numbers of a node that has left for good."""
         for topic in self.wanted.values():
             topic.seen.pop(peer, None)
@@ -335,7 +340,7 @@ def check_sizes(messages: Iterable[bytes]) -> None:
     for content in messages:
         if len(content) > MAX_MESSAGE:
             raise LimitError(
-                f"a message of {len(content)} bytes is too large: {MAX_MESSAGE} are allowed",
+                f"a message of {len(content)} bytes is too large (maximum {MAX_MESSAGE} bytes)",
                 limit="message",
                 used=len(content),
                 allowed=MAX_MESSAGE,
