@@ -239,7 +239,7 @@ def test_untrusted_cache_is_reported_and_not_used(ww, wat_program, tmp_path):
     (tmp_path / "cache").chmod(0o777)
     done = ww("run", wat_program("hello"), env={"WW_CACHE": str(tmp_path / "cache")})
     assert done.returncode == 0
-    assert done.stderr.startswith(b"ww: compiled programs are not kept: ")
+    assert done.stderr.startswith(b"ww: compiled programs will not be cached: ")
     assert done.stderr.count(b"\n") == 1
     assert not list((tmp_path / "cache").rglob("*.cwasm"))
 

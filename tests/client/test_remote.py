@@ -208,7 +208,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
     with pytest.raises(LocalError, match="output"):
         await there.spawn(SLEEP, stdout="inherit")
     for spec, story in (
-        ({"args": "abc"}, "give a list of strings"),
+        ({"args": "abc"}, "must be a list of strings"),
         ({"env": ["A=1"]}, "mapping of names to values"),
         ({"dirs": "data"}, r"dirs=\[Dir\('data'"),
         ({"dirs": ["data"]}, r"dirs=\[Dir\('data'"),
@@ -242,7 +242,7 @@ def test_every_spawn_argument_has_a_wire_field():
     """An argument without a special encoding in `spawn/wire.py` is sent in the field of the same name."""
     assert [
         name
-        for name in SpawnSpec.__annotations__.keys() - wire._TRANSLATED
+        for name in SpawnSpec.__annotations__.keys() - wire._TRANSLATED_ARGUMENTS
         if not hasattr(SpawnRequest, name)
     ] == []
 

@@ -336,27 +336,27 @@ WRONG = {
     ),
     # for another host
     f'(module (import "env" "emscripten_resize_heap" (func)) {COMMAND})': (
-        "the program asks for env.emscripten_resize_heap, which is not given here; it was built by "
+        "the program imports env.emscripten_resize_heap, which this host does not provide; it was built by "
         "Emscripten for a browser: build it for wasm32-wasi, as `ww build` does, or with -sSTANDALONE_WASM"
     ),
     f'(module (import "env" "abort" (func)) {COMMAND})': (
-        "the program asks for env.abort, which is not given here; AssemblyScript builds for WASI with "
-        "@assemblyscript/wasi-shim"
+        "the program imports env.abort, which this host does not provide; AssemblyScript builds for WASI "
+        "with @assemblyscript/wasi-shim"
     ),
     f'(module (import "env" "mine" (func)) {COMMAND})': (
-        "the program asks for env.mine, which is not given here; link what defines it, or build for "
-        "wasm32-wasi in place of a browser"
+        "the program imports env.mine, which this host does not provide; link the library that defines it, "
+        "or build for wasm32-wasi instead of a browser"
     ),
     f'(module (import "./x_bg.js" "__wbg_log" (func)) {COMMAND})': (
-        "the program asks for ./x_bg.js.__wbg_log, which is not given here; it was built for a browser: "
-        "build it for wasm32-wasip1 without wasm-bindgen"
+        "the program imports ./x_bg.js.__wbg_log, which this host does not provide; it was built for a "
+        "browser: build it for wasm32-wasip1 without wasm-bindgen"
     ),
     f'(module (import "gojs" "runtime.wasmExit" (func)) {COMMAND})': (
-        "the program asks for gojs.runtime.wasmExit, which is not given here; it was built for a browser: "
-        "build it with GOOS=wasip1 GOARCH=wasm, as `ww build` does"
+        "the program imports gojs.runtime.wasmExit, which this host does not provide; it was built for a "
+        "browser: build it with GOOS=wasip1 GOARCH=wasm, as `ww build` does"
     ),
     '(component (import "my:app/database" (instance)) (import "run" (func)))': (
-        "the component asks for my:app/database, which is not given here; build it for the world "
+        "the component imports my:app/database, which this host does not provide; build it for the world "
         "wasi:cli/command (and 2 more)"
     ),
     # features that guests do not have
@@ -365,8 +365,8 @@ WRONG = {
         "shared memories"
     ),
     '(module (import "env" "memory" (memory 1 2 shared)) (func (export "_start")))': (
-        "the program asks for the memory env.memory, which is not given here; it was built with threads, of "
-        "which a guest has one: build it without (no -pthread)"
+        "the program imports the memory env.memory, which this host does not provide; it was built with "
+        "threads, but a guest has only one: build it without -pthread"
     ),
     '(module (type (struct)) (func (export "_start") (drop (struct.new 0))))': (
         "the program needs WebAssembly's garbage collector, which guests do not have: build "
@@ -391,11 +391,16 @@ def test_module_built_for_another_host_is_explained(tmp_path, text):
         ("x.c", "#include <stdio.h>\n", "C source; `ww build` makes a program of it", "ww build x.c"),
         ("x.go", "package main\n", "Go source; `ww build` makes a program of it", "ww build x.go"),
         ("x.rs", "fn main() {}\n", "Rust source; build it with cargo build --target wasm32-wasip1", ""),
-        ("x.wasm", "<!DOCTYPE html>", "a web page; it was not fetched from where it is: fetch it again", ""),
+        (
+            "x.wasm",
+            "<!DOCTYPE html>",
+            "a web page; the download probably failed: check the URL and fetch it again",
+            "",
+        ),
         (
             "x.wasm",
             "version https://git-lfs.github.com/spec/v1\n",
-            "a pointer of Git LFS; `git lfs pull`",
+            "a Git LFS pointer; `git lfs pull`",
             "",
         ),
         ("x.wasm", "Dear reader\n", "text; give a WebAssembly program", ""),

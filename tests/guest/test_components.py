@@ -428,4 +428,4 @@ async def test_huge_list_argument_traps(node):
     process = await node.spawn(component(core, before, instance), stdout="null")
     reason = await process.monitor()
     assert isinstance(reason, Trapped)
-    assert "too much data" in reason.message or "more than was permitted" in reason.message
+    assert "too much data" in reason.message or "more bytes than check-write permitted" in reason.message

@@ -435,7 +435,7 @@ def archive(**files):
 
 @pytest.mark.parametrize("name", ["../x.py", "/x.py", "a//b.py", "./x.py"])
 def test_archive_with_path_traversal_is_refused(name):
-    with pytest.raises(BundleError, match="leads out"):
+    with pytest.raises(BundleError, match="not a safe relative path"):
         unbundle(archive(**{"__main__.py": "", name: ""}))
 
 

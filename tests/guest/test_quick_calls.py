@@ -152,7 +152,7 @@ async def test_write_beyond_the_stream_permit_still_traps(node):
         "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MAX_BYTES + 1}) (i32.const 32))"
     )
     process = await node.spawn(wat_to_wasm(text.encode()), stdin=b"x", stdout="null")
-    assert await process.monitor() == Trapped("a write of more than was permitted")
+    assert await process.monitor() == Trapped("the program wrote more bytes than check-write permitted")
 
 
 @pytest.mark.parametrize("content", [b"", b"text", b"\x80", bytes(range(128, 228))])
@@ -164,7 +164,7 @@ def test_bytes_round_trip_through_ascii_text(content):
 
 
 def test_invalid_text_encoding_is_rejected():
-    with pytest.raises(ValueError, match="no text"):
+    with pytest.raises(ValueError, match="not valid hexadecimal"):
         bytes_of(b"zzx")
 
 

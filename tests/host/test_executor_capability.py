@@ -476,9 +476,9 @@ async def test_abandoned_compilation_is_cancelled(world):
     asking = asyncio.ensure_future(
         view.exec(session=Session.new(), bytecode=loops_over_many_variables(64 * 1024), ppid=0, args=[])
     )
-    while compiler._processes is None or not compiler._processes._gates:  # noqa: ASYNC110 - nobody is told
+    while compiler._processes is None or not compiler._processes._semaphores:  # noqa: ASYNC110 - nobody is told
         await asyncio.sleep(0.001)
-    gate = compiler._processes._gates[FOREIGN]
+    gate = compiler._processes._semaphores[FOREIGN]
     assert gate.locked()
     asking.cancel()
     async with asyncio.timeout(60), gate:  # the compilation has released its slot

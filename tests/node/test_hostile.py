@@ -170,7 +170,7 @@ async def test_results_overlapping_their_iovecs_are_contained(node):
 @pytest.mark.parametrize("seed", range(20))
 async def test_closing_and_renumbering_stdio_is_contained(node, seed, tmp_path):
     rng = random.Random(seed)
-    numbers = [0, 1, 2, 3, 4, 5, 100, 2**31, 2**32 - 1, abi.ACCEPTED]
+    numbers = [0, 1, 2, 3, 4, 5, 100, 2**31, 2**32 - 1, abi.ACCEPTED_CONNECTION]
     calls = []
     for _ in range(300):
         name = rng.choice(

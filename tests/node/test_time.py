@@ -264,7 +264,7 @@ async def test_timer_heap_stays_bounded():
             for sleeper in sleepers:
                 clock.wake_at(sleeper, when(turn))
             clock.wake_at(sleepers[0], now - 1)  # a due timer forces the others to be rearmed
-            clock._due()
+            clock._pop_due_entries()
         assert size(clock) < 300, name
         for sleeper in sleepers:
             clock.forget(sleeper)

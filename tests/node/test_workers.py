@@ -187,7 +187,7 @@ async def test_isolated_python_uses_unchecked_code(tmp_path):
         codes = node._parts[3].worker_codes
         source = "n = 0\nfor i in range(200_000): n += i\nn"
         assert (await node.run(source, isolation="process")).value == 19999900000
-        (compiling,) = codes._later.values()
+        (compiling,) = codes._background_compilations.values()
         await compiling
         assert (await node.run(source, isolation="process")).value == 19999900000
         (code,) = codes._made.values()

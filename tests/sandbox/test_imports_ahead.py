@@ -32,14 +32,14 @@ def reached(address):
 
 @pytest.mark.parametrize("names", ["json", ["a b"], ["../x"], ["a..b"], ["1"], [""], [1], ["a\nb"]])
 def test_invalid_module_names_are_rejected(names):
-    with pytest.raises(LocalError, match=r"imports is a list|is not a module"):
+    with pytest.raises(LocalError, match=r"imports must be a list|is not a module"):
         imports_file(names)
 
 
 def test_import_list_of_an_untrusted_archive_is_validated():
     assert names_in(b"b\na") == b"a\nb"
     for content in (b"../x", b"\xff", "\n".join(f"m{number}" for number in range(300)).encode()):
-        with pytest.raises(BundleError, match="names what cannot be imported"):
+        with pytest.raises(BundleError, match="imports file is invalid"):
             names_in(content)
 
 

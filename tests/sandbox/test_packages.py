@@ -30,7 +30,7 @@ async def test_pip_option_is_rejected_as_a_requirement(wheels, requirement):
 
 
 async def test_invalid_packages_argument_is_rejected(wheels):
-    with pytest.raises(LocalError, match="packages is a list"):
+    with pytest.raises(LocalError, match="packages must be a list"):
         await packages.program_with("first")
     with pytest.raises(LocalError, match="must be a requirement string"):
         await packages.program_with([1, wheels])

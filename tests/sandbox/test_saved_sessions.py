@@ -18,7 +18,7 @@ from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.blobs.client import Blobs
 from wetware.wasm import memory_image
 from wetware.wasm.isolation.messages import MessageError
-from wetware.wasm.isolation.rested import RestedGuest, new_file
+from wetware.wasm.isolation.rested import WorkerSnapshot, new_file
 from wetware.wasm.python.session_format import Description, InvalidSessionError, decode, encode
 from wetware.wasm.wasi2.file_tree import FileTree, Saved, Space
 from wetware.wasm.written_pages import PAGE, HeldFile
@@ -349,11 +349,11 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
         program, file = python._process.fiber.program, new_file(Limits(memory="64MiB"))
         for sizes in [(1 << 40, 8, 8), (8, 1 << 30, 8)]:
             with pytest.raises(MessageError):
-                RestedGuest(program, file, struct.pack("<3Q", *sizes))
+                WorkerSnapshot(program, file, struct.pack("<3Q", *sizes))
         with pytest.raises(LocalError, match="cannot be saved: no room"):
-            RestedGuest(program, file, b"no room")
+            WorkerSnapshot(program, file, b"no room")
         with pytest.raises(InvalidSessionError):
-            RestedGuest(program, file, struct.pack("<3Q", PAGE, 100, 100)).state()
+            WorkerSnapshot(program, file, struct.pack("<3Q", PAGE, 100, 100)).state()
         with pytest.raises(PermissionError):
             os.ftruncate(file.descriptor, 0)
 

@@ -12,7 +12,7 @@ from wetware.cli.script_packages import with_packages
 from wetware.sandbox import packages
 from wetware.sandbox.packages import script_with_packages
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
-from wetware.wasm.python.declared import is_of_index
+from wetware.wasm.python.declared import is_index_requirement
 
 HEAD = "# /// script\n# dependencies = [{}]\n# ///\nimport first\n"
 
@@ -116,4 +116,4 @@ def test_direct_url_dependency_is_refused_without_a_request(index, needed):
     ],
 )
 def test_index_requirements_are_recognized(requirement, is_one):
-    assert is_of_index(requirement) == is_one
+    assert is_index_requirement(requirement) == is_one

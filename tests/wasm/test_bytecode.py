@@ -81,7 +81,7 @@ def test_pinned_program_is_never_evicted():
 def test_put_fails_when_all_entries_are_pinned():
     cache = BytecodeCache(max_count=1)
     a = cache.put(b"a", pin=True)
-    with pytest.raises(LimitError, match="all 1 places") as error:
+    with pytest.raises(LimitError, match="all 1 slots") as error:
         cache.put(b"b")
     assert error.value.limit == "bytecode-count"
     assert cache.put(b"a", pin=True) == a  # it is already cached

@@ -67,11 +67,11 @@ WRONG = {
     "z" * 1_000_000: "too long",
     "zb2rhe5P4gXftAwvA4eXQ5HJwsER2owDyS9sKaQRRVQPn93bA": "codec is not 2020",
     "bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy": "codec is not 2020",
-    Cid.of(b"").base32.upper().replace("B", "b", 1): "small letters",
-    Cid.of(b"").base32 + "!": "digits of base32",
+    Cid.of(b"").base32.upper().replace("B", "b", 1): "must be lowercase",
+    Cid.of(b"").base32 + "!": "not valid base32",
     Cid.of(b"").base32 + "a": "65 bytes",
-    Cid.of(b"").base32 + "aa": "digits of base32",
-    Cid.of(b"").base32[:-1] + "z": "belong to no byte",
+    Cid.of(b"").base32 + "aa": "not valid base32",
+    Cid.of(b"").base32[:-1] + "z": "non-zero padding bits",
 }
 
 

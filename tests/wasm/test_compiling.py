@@ -144,7 +144,7 @@ async def test_real_compiler_out_of_memory_is_reported(output):
 
 
 async def test_compiler_crash_is_reported(output):
-    with pytest.raises(BrokenError, match="ended with -11"):
+    with pytest.raises(BrokenError, match="exited with code -11"):
         await run(output, "crash")
 
 
@@ -157,7 +157,7 @@ async def test_missing_compiler_is_reported(output):
 
 async def test_missing_python_is_reported(output, monkeypatch):
     monkeypatch.setattr(sys, "executable", "/nonexistent/python")
-    with pytest.raises(BrokenError, match="no process for compiling could be started"):
+    with pytest.raises(BrokenError, match="cannot start the compiler process"):
         await run(output, "reverse")
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from wetware.process.reasons import Limit
 from wetware.wasm.isolation.files import landlock_version
-from wetware.wasm.isolation.guest import _crash
+from wetware.wasm.isolation.guest import _crash_reason
 from wetware.wasm.isolation.system_calls import filter_program
 from wetware.wasm.limits import Limits
 
@@ -108,7 +108,7 @@ def test_cpu_rlimit_signal_is_reported_as_the_cpu_limit():
     """This is the fallback if the node does not stop the worker. It must not be reported as a crash."""
     child = subprocess.run([sys.executable, "-c", ENDLESS], check=False)
     assert child.returncode == -signal.SIGXCPU
-    assert _crash(child.returncode, Limits(cpu=0)) == Limit("cpu", None, 0)
+    assert _crash_reason(child.returncode, Limits(cpu=0)) == Limit("cpu", None, 0)
 
 
 THREADED = """
@@ -129,4 +129,4 @@ except InternalError as error:
 def test_multithreaded_process_cannot_be_confined():
     """Other threads could still open every file of the node's user."""
     child = subprocess.run([sys.executable, "-c", THREADED], stdout=subprocess.PIPE, text=True, check=True)
-    assert "a worker has 2 threads" in child.stdout
+    assert "the worker has 2 threads" in child.stdout

@@ -31,7 +31,7 @@ def test_chunked_reads_return_every_entry(length):
     whole, listings, cookie, seen = raw(300), Listings(), 0, []
     listings.keep(3, Listing(0, whole, complete=True))
     while True:
-        piece = listings.piece(3, cookie, length)
+        piece = listings.read_chunk(3, cookie, length)
         seen += cookies(piece)
         if len(piece) < length:
             break
@@ -39,21 +39,21 @@ def test_chunked_reads_return_every_entry(length):
             length *= 2
         cookie = seen[-1] if seen else 0
     assert seen == list(range(1, 301))
-    assert listings.piece(3, cookie, length) is None, "what was read to its end is forgotten"
+    assert listings.read_chunk(3, cookie, length) is None, "what was read to its end is forgotten"
 
 
 def test_listing_can_seek_to_any_cookie():
     found = Listing(0, raw(100), complete=True)
-    later = found.piece(70, 200)
-    assert cookies(found.piece(5, 200))[0] == 6
-    assert found.piece(70, 200) == later
-    assert found.piece(1000, 200) is None
+    later = found.read_chunk(70, 200)
+    assert cookies(found.read_chunk(5, 200))[0] == 6
+    assert found.read_chunk(70, 200) == later
+    assert found.read_chunk(1000, 200) is None
 
 
 def test_partial_listing_is_not_treated_as_complete():
     part = Listing(0, raw(100), complete=False)
-    assert part.piece(0, 100) is not None
-    assert part.piece(99, 100) is None
+    assert part.read_chunk(0, 100) is not None
+    assert part.read_chunk(99, 100) is None
 
 
 def test_cached_listings_are_bounded(monkeypatch):
@@ -61,7 +61,7 @@ def test_cached_listings_are_bounded(monkeypatch):
     listings = Listings()
     for descriptor in range(10):
         listings.keep(descriptor, Listing(0, raw(100), complete=True))
-    kept = [listings.piece(descriptor, 0, 24) is not None for descriptor in range(10)]
+    kept = [listings.read_chunk(descriptor, 0, 24) is not None for descriptor in range(10)]
     assert kept == [False] * 7 + [True] * 3
 
 

@@ -35,7 +35,7 @@ def roused():
 
 @pytest.fixture
 def watch(roused):
-    return SimpleNamespace(lock=threading.Lock(), rouse=roused.append)
+    return SimpleNamespace(lock=threading.Lock(), start_watching=roused.append)
 
 
 def test_computing_guest_is_signalled_while_events_are_pending(pipe, watch):

@@ -8,7 +8,7 @@ import pytest
 from wetware.errors import LocalError
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking.adapters import adapt_functions
-from wetware.wasm.linking.exceptions import leave_out_exceptions
+from wetware.wasm.linking.exceptions import remove_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.starting import BEGIN, begin_without_clearing
@@ -46,7 +46,7 @@ def test_exception_handlers_are_rewritten_to_plain_blocks():
           end
         end)"""
     found = library(text)
-    leave_out_exceptions(found)
+    remove_exceptions(found)
     compiles(found)
     expected = """(func (param i32) (result i32)
         block $out (result i32)
@@ -89,7 +89,9 @@ def test_start_function_no_longer_clears_memory():
     assert found.start is None
     assert not re.search(rb"\xfc\x0b|\x37", bytes(found.bodies[0]))
     compiles(found)
-    with pytest.raises(UnlinkableError, match=r"/fast\.so cannot be linked: it writes to the memory"):
+    with pytest.raises(
+        UnlinkableError, match=r"/fast\.so cannot be linked: its start function writes non-zero data"
+    ):
         begin_without_clearing(library(text.replace("(i64.const 0)", "(i64.const 1)")))
 
 
@@ -105,10 +107,10 @@ def test_unresolved_symbol_is_reported():
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ('(data "passive")', "copies data by itself"),
-        ("(memory 1)", "section of number 5"),
-        (f'{BASES} (data (global.get 0) "too long")', "more data than memory"),
-        (f'{BASES} (data (global.get 1) "")', "data at an unknown place"),
+        ('(data "passive")', "unsupported kind of data segment"),
+        ("(memory 1)", "section with id 5"),
+        (f'{BASES} (data (global.get 0) "too long")', "data exceeds its declared memory size"),
+        (f'{BASES} (data (global.get 1) "")', "offset is not constant"),
     ],
 )
 def test_unsupported_modules_are_refused(text, says):
@@ -127,7 +129,7 @@ def test_corrupted_library_raises_a_library_error():
         for damaged in (whole[:at], whole[:at] + bytes([whole[at] ^ 0x55]) + whole[at + 1 :]):
             with suppress(LocalError):
                 found = SharedLibrary.read("/fast.so", damaged)
-                leave_out_exceptions(found)
+                remove_exceptions(found)
                 adapt_functions(found)
                 begin_without_clearing(found)
                 found.encoded()

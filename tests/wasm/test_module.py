@@ -255,7 +255,7 @@ WRONG = {
     b"hello": (NotWasmError, "not WebAssembly but text"),
     EMPTY + b"\1": (TruncatedModuleError, "after 9 bytes"),
     EMPTY + b"\1\5\1": (TruncatedModuleError, "after 11 bytes"),
-    EMPTY + b"\x0e\0": (MalformedModuleError, "section of number 14"),
+    EMPTY + b"\x0e\0": (MalformedModuleError, "section with the unknown id 14"),
     EMPTY + b"\1\1\0\1\1\0": (MalformedModuleError, "twice or out of order"),
     EMPTY + b"\2\1\0\1\1\0": (MalformedModuleError, "twice or out of order"),
     EMPTY + b"\1\2\1\x60": (MalformedModuleError, "type section ends inside"),
@@ -265,12 +265,12 @@ WRONG = {
     EMPTY + b"\1\6\xff\xff\xff\xff\x7f\0": (MalformedModuleError, "more than 32 bits"),
     EMPTY + b"\1\6\xff\xff\xff\xff\x0f\0": (MalformedModuleError, "form 0x00"),
     EMPTY + b"\1\7\1\x60\xff\xff\x7f\0\0": (MalformedModuleError, "parameters"),
-    EMPTY + b"\2\5\1\0\0\0\0": (MalformedModuleError, "names type 0"),
+    EMPTY + b"\2\5\1\0\0\0\0": (MalformedModuleError, "refers to type 0"),
     EMPTY + b"\2\5\1\0\0\7\0": (MalformedModuleError, "kind 0x07"),
     EMPTY + b"\2\5\1\1\xff\0\0": (MalformedModuleError, "not UTF-8"),
-    EMPTY + b"\2\5\xff\xff\xff\x7f\0": (ModuleTooLargeError, "imports where"),
-    EMPTY + b"\3\2\1\0": (MalformedModuleError, "names type 0"),
-    EMPTY + b"\1\4\1\x60\0\0\3\2\1\0": (MalformedModuleError, "declares 1 functions and has the code of 0"),
+    EMPTY + b"\2\5\xff\xff\xff\x7f\0": (ModuleTooLargeError, "imports, but the limit"),
+    EMPTY + b"\3\2\1\0": (MalformedModuleError, "refers to type 0"),
+    EMPTY + b"\1\4\1\x60\0\0\3\2\1\0": (MalformedModuleError, "declares 1 functions but has 0 bodies"),
     EMPTY + b"\5\4\1\1\5\4": (MalformedModuleError, "below its minimum"),
     EMPTY + b"\5\3\1\x10\1": (MalformedModuleError, "flags 0x10"),
     EMPTY + b"\5\4\1\x08\1\7": (MalformedModuleError, r"pages of 2\^7"),
@@ -303,7 +303,7 @@ def test_errors_derive_from_the_expected_base_classes():
 
 
 def test_module_above_the_size_limit_is_refused_without_being_read():
-    with pytest.raises(ModuleTooLargeError, match="9 bytes where 8 are allowed") as error:
+    with pytest.raises(ModuleTooLargeError, match="9 bytes, but the limit is 8") as error:
         read_module(EMPTY + b"\xff", max_bytes=8)
     assert (error.value.limit, error.value.used, error.value.allowed) == ("module-bytes", 9, 8)
     read_module(EMPTY, max_bytes=8)

@@ -71,7 +71,7 @@ def test_unrelated_files_are_excluded(app):
 
 
 def test_folder_without_main_is_refused_with_advice(tmp_path):
-    with pytest.raises(BundleError, match=r"no __main__\.py: put what is to be run"):
+    with pytest.raises(BundleError, match=r"no __main__\.py: put the program's entry point"):
         bundle(str(tmp_path))
     (tmp_path / "app.py").write_text("")
     with pytest.raises(BundleError, match=r"rename its app\.py to __main__\.py"):
@@ -157,12 +157,12 @@ def test_invalid_wheels_are_refused(tmp_path):
     with pytest.raises(BundleError, match="Python 2"):
         read_wheel(make_wheel(tmp_path, "old", files={}, tag="py2-none-any"))
     (tmp_path / "tiny.whl").write_bytes(b"")
-    with pytest.raises(BundleError, match="not named as wheels are"):
+    with pytest.raises(BundleError, match="not a valid wheel file name"):
         read_wheel(tmp_path / "tiny.whl")
     (tmp_path / "tiny-1-py3-none-any.whl").write_bytes(b"no archive")
     with pytest.raises(BundleError, match="cannot be read"):
         read_wheel(tmp_path / "tiny-1-py3-none-any.whl")
-    with pytest.raises(BundleError, match="leads out of it"):
+    with pytest.raises(BundleError, match="not a safe relative path"):
         read_wheel(make_wheel(tmp_path, "evil", files={"../../evil.py": ""}))
 
 
@@ -313,7 +313,9 @@ def test_missing_wheel_is_named_in_the_error(app, tmp_path):
 
 
 def test_invalid_requirement_is_reported(app, tmp_path):
-    with pytest.raises(BundleError, match=r"pip cannot give what the program needs: .*Invalid requirement"):
+    with pytest.raises(
+        BundleError, match=r"pip cannot resolve the program's requirements: .*Invalid requirement"
+    ):
         build(app({"requirements.txt": "==nonsense=="}), links=[tmp_path])
 
 
@@ -364,13 +366,13 @@ def test_optional_native_speedups_are_omitted(accelerated):
     names = set(unbundle(built.content))
     assert {"markupsafe/__init__.py", "jinja.py"} <= names
     assert "markupsafe/fast.so" not in names
-    assert said.count("markupsafe is taken without its native code, which is there for speed") == 1
+    assert said.count("markupsafe is used without its native code, which only makes it faster") == 1
     assert build(accelerated).content == built.content
 
 
 def test_hash_pin_on_a_stripped_package_is_refused(accelerated):
     (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{'0' * 64}\n")
     with pytest.raises(
-        BundleError, match="markupsafe is taken without its native code, and has another hash"
+        BundleError, match="markupsafe is used without its native code, which changes its hash"
     ):
         build(accelerated)

@@ -59,7 +59,7 @@ def test_poetry_only_constructs_are_converted_or_rejected():
 def test_poetry_project_dependencies_are_read(project):
     found = project('[tool.poetry.dependencies]\npython = "^3.11"\nsix = "^1.16"\n[tool.poetry.group.test]\n')
     assert found.requirements == ("six>=1.16,<2",)
-    assert found.ignored == ("the groups of pyproject.toml are not taken: test",)
+    assert found.ignored == ("the groups of pyproject.toml are ignored: test",)
 
 
 def test_ignored_groups_and_extras_are_reported(project):
@@ -69,8 +69,8 @@ def test_ignored_groups_and_extras_are_reported(project):
     )
     assert found.requirements == ("six",)
     assert found.ignored == (
-        "the groups of pyproject.toml are not taken: dev, docs",
-        "the extras of pyproject.toml are not taken: plot",
+        "the groups of pyproject.toml are ignored: dev, docs",
+        "the extras of pyproject.toml are ignored: plot",
     )
 
 
@@ -99,7 +99,7 @@ def test_nearly_valid_script_metadata_is_read_or_reported(tmp_path):
         script.write_text(f"#!/usr/bin/env python\n{head}\nimport six\n")
         assert declared(script).requirements == ("six",)
     script.write_text("# /// script\n# dependencies = ['six']\nimport six\n")
-    with pytest.raises(BundleError, match="has no end"):
+    with pytest.raises(BundleError, match="is not closed"):
         declared(script)
 
 

@@ -28,9 +28,9 @@ def test_each_package_is_reported_once():
     assert said == [
         "Collecting shapes>=1",
         "Downloading shapes-2.0-py3-none-any.whl (1 kB)",
-        "looking for an older shapes that can be taken",
+        "looking for an older shapes that can be used",
     ]
-    assert older == ["shapes 1.1 is taken, an older version than 2.0"]
+    assert older == ["shapes 1.1 is used instead of 2.0"]
 
 
 def test_futile_search_is_detected_for_optional_native_code():
@@ -39,24 +39,24 @@ def test_futile_search_is_detected_for_optional_native_code():
         f"{SKIPPED}{INDEX}/Fast_Maths-2.0-cp314-cp314-linux_x86_64.whl (from {INDEX})",
         "  Downloading shapes-1.9-py3-none-any.whl (1 kB)",
     ]
-    for replaceable, in_vain in (({"fast-maths"}, True), ({"other"}, False), ((), False)):
+    for replaceable, is_futile in (({"fast-maths"}, True), ({"other"}, False), ((), False)):
         output = PipOutput([].append, replaceable)
         for line in lines:
-            assert not output.in_vain
+            assert not output.is_futile
             output.read(line)
-        assert output.in_vain is in_vain
+        assert output.is_futile is is_futile
     pure = "  Downloading fast_maths-1.0-py3-none-any.whl (1 kB)"
     output = PipOutput([].append, {"fast-maths"})
     for line in (*lines[:2], pure, lines[2]):
         output.read(line)
-    assert not output.in_vain
+    assert not output.is_futile
 
 
 def test_downgrade_due_to_native_code_is_reported():
     lines = [f"{SKIPPED}{INDEX}/My_Shapes-1.10-cp314-cp314-linux_x86_64.whl (from {INDEX})"]
     lines += ["Processing ./wheels/my_shapes-1.9-py3-none-any.whl"]
     assert told(lines, ("my_shapes", "1.9"))[1] == [
-        "my-shapes 1.9 is taken, an older version: 1.10 has native code"
+        "my-shapes 1.9 is used instead of 1.10, which has native code"
     ]
     assert told(lines, ("my_shapes", "1.10"))[1] == []
 
@@ -73,7 +73,7 @@ def test_downgrade_due_to_a_native_dependency_is_reported():
         "  Downloading shapes-1.9-py3-none-any.whl (1 kB)",
     ]
     assert told(lines, ("shapes", "1.9"))[1] == [
-        "shapes 1.9 is taken, an older version than 2.0, which needs shapes-core, and that has native code"
+        "shapes 1.9 is used instead of 2.0, which needs shapes-core, and that has native code"
     ]
 
 

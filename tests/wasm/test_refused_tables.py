@@ -8,7 +8,7 @@ from wetware import Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.refused_tables import tell_refused_tables
+from wetware.wasm.loading.refused_tables import report_refused_table_growth
 
 SMALL = Limits(memory=1 << 20)
 UNREACHABLE = Trapped("unreachable instruction executed")
@@ -80,14 +80,14 @@ def test_module_without_table_growth_is_unchanged():
         "(module (table 1 funcref))",
     ):
         source = wat_to_wasm(text.encode())
-        assert tell_refused_tables(source) is source
+        assert report_refused_table_growth(source) is source
 
 
 def test_instrumentation_preserves_indices():
     source = wat_to_wasm(
         growing('(memory 1) (global i32 (i32.const 7)) (table $t 1 funcref) (export "t" (table 0))')
     )
-    before, after = read_module(source), read_module(tell_refused_tables(source))
+    before, after = read_module(source), read_module(report_refused_table_growth(source))
     assert (after.imports, after.exports, after.tables) == (before.imports, before.exports, before.tables)
     assert after.functions[: len(before.functions)] == before.functions
     assert after.types[: len(before.types)] == before.types
@@ -101,4 +101,4 @@ def test_corrupted_module_does_not_raise():
         for _ in range(draw.randint(1, 4)):
             damaged[draw.randrange(8, len(damaged))] = draw.randrange(256)
         cut = bytes(damaged[: draw.randint(8, len(damaged))])
-        assert isinstance(tell_refused_tables(cut), bytes)
+        assert isinstance(report_refused_table_growth(cut), bytes)

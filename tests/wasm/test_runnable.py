@@ -75,7 +75,7 @@ CASES = {
     '(module (memory (export "_start") 1))': [(MissingStartError, "is a memory")],
     '(module (func (export "_start") (param i32)))': [(MissingStartError, r"\(i32\) -> \(\)")],
     '(module (import "env" "f" (func)) (func (export "_start")))': [
-        (UnknownImportError, "env.f, which is not")
+        (UnknownImportError, "env.f, which this host does not provide")
     ],
     '(module (import "env" "memory" (memory 1)) (func (export "_start")))': [
         (UnknownImportError, "the memory env.memory")
@@ -92,10 +92,10 @@ CASES = {
         (UnknownImportError, "without this import")
     ],
     f'(module (import "{MODULE}" "fd_fly" (func)) (memory (export "memory") 1) (func (export "_start")))': [
-        (UnknownImportError, "without this call")
+        (UnknownImportError, "does not use this call")
     ],
     f'(module (import "{MODULE}" "sched_yield" (func)) (memory (export "memory") 1) (func (export "_start")))': [  # noqa: E501 - a module in one line
-        (ImportTypeError, r"as \(\) -> \(\), but it is \(\) -> \(i32\)")
+        (ImportTypeError, r"as \(\) -> \(\), but its type is \(\) -> \(i32\)")
     ],
     f'(module (import "{MODULE}" "sched_yield" (func (result i32))) (func (export "_start")))': [
         (MissingMemoryError, "no memory")

@@ -25,7 +25,7 @@ __all__ = ["Session", "failure", "shortened", "told"]
 
 MAX_PROMPT_CHARACTERS: Final = 50_000
 _CALL: Final = "_call_tool"
-_DEFINE: Final = f"""
+_DEFINE_TOOLS_SOURCE: Final = f"""
 def _tool(name):
     import asyncio
 
@@ -41,7 +41,7 @@ for _name in _names:
 
 
 class Session:
-    """A persistent interpreter on the node of `wetware.run`, which is restarted if it ends.
+    """A persistent interpreter that is restarted if it ends. It runs on the node of `wetware.run`.
 
     Args:
         idle, keep: See `Node.interpreter`. Without `keep`, a session ends after an hour without a snippet.
@@ -79,12 +79,12 @@ class Session:
         return await asyncio.to_thread(_call_blocking, tool, args, named)
 
     def define(self, tools: Mapping[str, Callable[..., Any]]) -> None:
-        """Let snippets call these functions, also async ones. Arguments and results are plain data."""
+        """Let snippets call these sync or async functions. Arguments and results must be plain data."""
         self._tools.update(tools)
-        self.set_up(_DEFINE, {"_names": list(self._tools)})
+        self.set_up(_DEFINE_TOOLS_SOURCE, {"_names": list(self._tools)})
 
     def set_up(self, source: str, values: Mapping[str, Any] | None = None) -> None:
-        """Run a snippet now, and again in each interpreter that replaces this one."""
+        """Run a setup snippet now, and again whenever the interpreter is restarted."""
         self.run(source, values=values)
         self._setup.setdefault(source, {}).update(values or {})
 

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 __all__ = ["SandboxExecutor"]
 
-_FINAL: Final = "final_answer"
-_END: Final = f"""
+_FINAL_ANSWER_TOOL: Final = "final_answer"
+_FINAL_ANSWER_SOURCE: Final = f"""
 class FinalAnswer(BaseException): pass
 
 def _ending(tool):
@@ -38,7 +38,7 @@ def _ending(tool):
         raise FinalAnswer
     return call
 
-{_FINAL} = _ending({_FINAL})
+{_FINAL_ANSWER_TOOL} = _ending({_FINAL_ANSWER_TOOL})
 """
 
 
@@ -62,11 +62,13 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # untyped base cla
         """Let the agent's code call its tools. Calling the final-answer tool ends the step."""
 
         def answer(*args: Any, **named: Any) -> None:
-            self._answers.append(tools[_FINAL](*args, **named))
+            self._answers.append(tools[_FINAL_ANSWER_TOOL](*args, **named))
 
-        self._session.define({**tools, _FINAL: answer} if _FINAL in tools else dict(tools))
-        if _FINAL in tools:
-            self._session.set_up(_END)
+        self._session.define(
+            {**tools, _FINAL_ANSWER_TOOL: answer} if _FINAL_ANSWER_TOOL in tools else dict(tools)
+        )
+        if _FINAL_ANSWER_TOOL in tools:
+            self._session.set_up(_FINAL_ANSWER_SOURCE)
 
     def send_variables(self, variables: Mapping[str, Any]) -> None:
         """Define variables for the agent's code."""

@@ -34,8 +34,8 @@ _REPR_METHODS: Final = {
     "_repr_pdf_": "application/pdf",
 }
 _BUNDLE: Final = "_repr_mimebundle_"
-_BINARY: Final = ("image/png", "image/jpeg", "image/gif", "image/webp", "application/pdf")
-_shown: Final[list[dict[str, str | bytes]]] = []
+_BINARY_MEDIA_TYPES: Final = ("image/png", "image/jpeg", "image/gif", "image/webp", "application/pdf")
+_display_queue: Final[list[dict[str, str | bytes]]] = []
 
 
 def _normalize(media_type: str, content: Any) -> str | bytes:
@@ -43,7 +43,7 @@ def _normalize(media_type: str, content: Any) -> str | bytes:
 
     IPython also accepts base64 images and JSON objects.
     """
-    if media_type in _BINARY:
+    if media_type in _BINARY_MEDIA_TYPES:
         return base64.b64decode(content) if isinstance(content, str) else bytes(content)
     if isinstance(content, bytes | bytearray | memoryview):
         is_text = media_type.startswith("text/") or media_type.endswith(("xml", "json"))
@@ -52,7 +52,7 @@ def _normalize(media_type: str, content: Any) -> str | bytes:
 
 
 @contextlib.contextmanager
-def _reporting(origin: str) -> Iterator[None]:
+def _reporting_errors(origin: str) -> Iterator[None]:
     """Report an exception on standard error and continue, so that the other forms are still shown."""
     try:
         yield
@@ -65,18 +65,18 @@ def _reporting(origin: str) -> Iterator[None]:
 def _add(forms: dict[str, str | bytes], bundle: Mapping[str, Any], origin: str) -> None:
     for media_type, content in bundle.items():
         if content is not None and media_type != "text/plain":
-            with _reporting(origin):
+            with _reporting_errors(origin):
                 forms.setdefault(str(media_type), _normalize(str(media_type), content))
 
 
-def _forms(value: Any) -> dict[str, str | bytes]:
+def _representations(value: Any) -> dict[str, str | bytes]:
     """Return the representations of a value other than plain text, by media type."""
     forms: dict[str, str | bytes] = {}
     for method in (_BUNDLE, *_REPR_METHODS):
         if not callable(getattr(type(value), method, None)) or _REPR_METHODS.get(method) in forms:
             continue
         origin = f"{type(value).__name__}.{method}"
-        with _reporting(origin):
+        with _reporting_errors(origin):
             function = getattr(value, method)
             found = _call_bundle(function) if method == _BUNDLE else function()
             if isinstance(found, tuple):  # the second item is display metadata
@@ -97,8 +97,8 @@ def _call_bundle(method: Callable[..., Any]) -> Any:
 
 def keep(value: object) -> bool:
     """Queue all rich representations of a value for display. Return True if it has any."""
-    if forms := _forms(value):
-        _shown.append(forms)
+    if forms := _representations(value):
+        _display_queue.append(forms)
     return bool(forms)
 
 
@@ -117,7 +117,7 @@ def display(*values: Any, raw: bool = False, **_options: object) -> None:
         forms: dict[str, str | bytes] = {}
         _add(forms, value, "display")
         if forms:
-            _shown.append(forms)
+            _display_queue.append(forms)
 
 
 def show(value: object, *_arguments: object, **_options: object) -> None:
@@ -130,19 +130,19 @@ def show(value: object, *_arguments: object, **_options: object) -> None:
 
 
 def taken(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
-    """Remove the queued values. Return those that fit in `max_bytes`, and the size of all of them."""
+    """Empty the display queue. Return the values that fit in `max_bytes`, and the total queued size."""
     fitting, total = [], 0
-    for forms in _shown:
+    for forms in _display_queue:
         total += len(plain_data.encode(forms))
         if total <= max_bytes:
             fitting.append(forms)
-    _shown.clear()
+    _display_queue.clear()
     return fitting, total
 
 
 def restore(shown: list[dict[str, str | bytes]]) -> None:
-    """Put back values that `taken` has returned, ahead of those shown since."""
-    _shown[:0] = shown
+    """Put values that `taken` returned back at the front of the display queue."""
+    _display_queue[:0] = shown
 
 
 def install() -> None:

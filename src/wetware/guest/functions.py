@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 __all__ = ["Approval", "Reply", "approve", "ask", "begin", "expect", "go_on", "result", "sleep"]
 
 MIN_SUSPEND_SECONDS: Final = 1.0
-"""A function is not suspended for a shorter wait than this."""
+"""The shortest wait for which a function is suspended."""
 MAX_REPORTED_LINES: Final = 8
 """The maximum number of source lines in a report."""
 MAX_OPEN_WAITS: Final = 50
@@ -57,13 +57,13 @@ _RUNTIME_MODULES: Final = ("wetware.", "asyncio.")
 
 
 class _Wait(NamedTuple):
-    """A wait for an answer from outside.
+    """A wait for an external answer.
 
     Attributes:
-        answer: resolves to the answer.
-        to: the person who is asked; empty if any program that knows the address may answer.
-        what: the question.
-        approval: True if the answer must be yes or no.
+        answer: The future that receives the answer.
+        to: The person who is asked; empty if any program that knows the address may answer.
+        what: The question.
+        approval: Whether the answer must be yes or no.
     """
 
     answer: asyncio.Future[Any]
@@ -88,10 +88,10 @@ class _Function:
         self._count = 0
         self._ended_at = 0.0  # the end of the last turn, by the wall clock and by the loop's clock
         self._loop_ended_at = 0.0
-        self._ahead = 0.0
+        self._clock_offset = 0.0
         self._turn_ended: asyncio.Future[None] | None = None
         self._report_timer: asyncio.TimerHandle
-        self._stays: Sequence[str] | None = None
+        self._suspend_blockers: Sequence[str] | None = None
         self._globals = sys.modules["__main__"].__dict__
         self._underscore: list[Any] = []
         self._files: set[str] = set()
@@ -115,7 +115,7 @@ class _Function:
 
     # --- called by the host
     async def turn(self, answers: Mapping[str, Any], report_interval: float) -> dict[str, Any]:
-        """Deliver answers, run until the function only waits, and return the report for the host."""
+        """Deliver answers, run the function until it is blocked, and return the report for the host."""
         loop = self._loop
         self._advance_clock()
         if self._underscore:  # the interpreter has stored the previous snippet's value under this name
@@ -125,7 +125,7 @@ class _Function:
             if wait is not None and not wait.answer.done():
                 wait.answer.set_result(content)
         self._turn_ended = loop.create_future()
-        self._stays = None
+        self._suspend_blockers = None
         self._report_timer = loop.call_later(report_interval, self._end)
         self.task.add_done_callback(self._end)
         loop.on_idle = self._on_idle
@@ -140,7 +140,7 @@ class _Function:
         return self._report()
 
     def _hold_outputs(self) -> None:
-        """Keep this turn's files and images out of its reply: they belong to the function's result."""
+        """Withhold this turn's files and images from the reply until the function's result is sent."""
         flush_files()
         if host.files():
             self._files.update(name for name, _ in host.changed_files())
@@ -160,13 +160,13 @@ class _Function:
         self._ended_at, self._loop_ended_at = time.time(), self._loop.time()
         if self.task.done():
             return {"done": True}
-        due = self._due()
+        due = self._next_timer_time()
         return {
             "until": None if due is None else self._ended_at + due - self._loop_ended_at,
             "asks": {number: [wait.to, wait.what] for number, wait in self._waits.items()},
             "approvals": [number for number, wait in self._waits.items() if wait.approval],
             "rests": self._can_suspend(),
-            "stays": list(self._stays or ())[:MAX_REPORTED_LINES],
+            "stays": list(self._suspend_blockers or ())[:MAX_REPORTED_LINES],
             "lines": _lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
         }
 
@@ -175,9 +175,9 @@ class _Function:
             self._turn_ended.set_result(None)
 
     def _on_idle(self) -> bool:
-        """End the turn if the function can be suspended, and return whether it did.
+        """End the turn if the function can be suspended. Return True if the turn was ended.
 
-        The idle loop calls this.
+        The event loop calls this when it is idle.
         """
         if self._can_suspend():
             self._end()
@@ -186,18 +186,20 @@ class _Function:
 
     def _can_suspend(self) -> bool:
         """Return whether everything that the function waits for survives in a saved session."""
-        due = self._due()
+        due = self._next_timer_time()
         if (
             self.task.done()
             or self._loop.asks_host
             or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS)
         ):
             return False
-        if self._stays is None:  # checked once per turn, since it takes a system call for each descriptor
-            self._stays = [*moving.note(), *(["a block of `connect`"] if uses_host() else [])]
-        return not self._stays
+        if (
+            self._suspend_blockers is None
+        ):  # checked once per turn, since it takes a system call for each descriptor
+            self._suspend_blockers = [*moving.note(), *(["a block of `connect`"] if uses_host() else [])]
+        return not self._suspend_blockers
 
-    def _due(self) -> float | None:
+    def _next_timer_time(self) -> float | None:
         """Return when the first timer expires, by the loop's clock, or None if there is no timer."""
         timers: list[asyncio.TimerHandle] = self._loop._scheduled  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it
         return min(
@@ -206,12 +208,12 @@ class _Function:
         )
 
     def _advance_clock(self) -> None:
-        """Advance the loop's clock by the time that the session spent saved."""
+        """Advance the loop's clock by the time for which the session was suspended."""
         if not self._ended_at:
             return
         saved = time.time() - self._ended_at - (self._loop.time() - self._loop_ended_at)
         if saved > 0:
-            ahead = self._ahead = self._ahead + saved
+            ahead = self._clock_offset = self._clock_offset + saved
             # patched here, so that other loops pay nothing
             self._loop.time = lambda: time.monotonic() + ahead  # type: ignore[method-assign]
 
@@ -257,13 +259,13 @@ def _line_of(task: asyncio.Task[Any]) -> str:
     return "" if found is None else _text_of(found)
 
 
-_begun: Final[list[_Function]] = []
+_active_function: Final[list[_Function]] = []
 
 
 def _mine() -> _Function:
-    if not _begun:
+    if not _active_function:
         raise LocalError("this call works only inside a durable function: start one with `functions.start`")
-    return _begun[0]
+    return _active_function[0]
 
 
 # --- for the host
@@ -274,10 +276,10 @@ async def begin(
     named: Mapping[str, Any],
     patience: float,
 ) -> dict[str, Any]:
-    """Call a function, run it until it only waits, and return the report for the host."""
+    """Start a function, run it until it is blocked, and return the report for the host."""
     loop = cast("GuestLoop", asyncio.get_running_loop())
     mine = _Function(name, loop)
-    _begun[:] = [mine]
+    _active_function[:] = [mine]
     time.sleep = _sleep
 
     async def call() -> Any:
@@ -363,7 +365,10 @@ async def approve(
 
 
 async def ask(who: str, question: object) -> Any:
-    """Ask a person for free text or a value. Use `approve` for decisions: the text "no way" is true."""
+    """Ask a person for free text or a value, and return the answer.
+
+    Use `approve` for yes-or-no decisions, because any non-empty text, even "no", is truthy.
+    """
     return await _mine().wait(str(who), str(question))[1]
 
 

@@ -71,7 +71,7 @@ __all__ = [
 
 STDIN: Final = 0
 CHANNEL: Final = 1 << 30
-"""The pseudo-descriptor of the stream to the host, used only by the event loop. No real file has it."""
+"""The pseudo-descriptor by which the event loop refers to the stream to the host."""
 
 READABLE: Final = 1
 WRITABLE: Final = 2
@@ -212,5 +212,5 @@ def disk_space(path: str) -> list[int] | None:
 
 
 def disown() -> None:
-    """Make the C library forget, without closing, the handles inherited from the snapshot's process."""
+    """Make the C library forget the handles that it inherited from a snapshot, without closing them."""
     _host.disown()

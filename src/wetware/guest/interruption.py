@@ -29,7 +29,7 @@ __all__ = ["Interruption"]
 
 RETRY_SECONDS: Final = 0.2
 LOOP_GRACE_SECONDS: Final = 0.05
-"""The time within which a responsive event loop would have seen the interrupt request."""
+"""How long a responsive event loop needs to notice an interrupt request."""
 
 _MESSAGE: Final = "interrupted by the host"
 _SIGNAL: Final = 30
@@ -137,7 +137,7 @@ class Interruption:
 
 
 def _request_pending() -> bool:
-    """Return whether a request is pending. While a snippet runs, it can only be an interrupt."""
+    """Return whether the host has sent a request. During a snippet, that is always an interrupt."""
     return bool(host.wait(host.STDIN_READABLE, 0))
 
 

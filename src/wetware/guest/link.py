@@ -143,7 +143,7 @@ class GuestLink(Link):
 
     # --- closing
     def lose(self, why: str) -> None:
-        """Drop the connection without notifying the host, which is a different one after a resume."""
+        """Drop the connection without notifying the host. Used after a resume, when the host has changed."""
         self._shut = True
         self._loop.detach(self)
         self.kill(why)

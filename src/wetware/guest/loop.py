@@ -44,7 +44,7 @@ MAX_ITERATIONS_WITHOUT_POLL: Final = 8
 READ_SIZE: Final = 256 * 1024
 CONNECTION_LOST_MESSAGE: Final = "this connection did not survive saving the session: connect again"
 MAX_CANCELLED_TIMERS: Final = 100
-"""The number of cancelled timers above which asyncio's own iteration runs, to purge them."""
+"""With more cancelled timers than this, asyncio's standard iteration runs to purge them."""
 
 _Event = tuple[selectors.SelectorKey, int]
 
@@ -158,7 +158,7 @@ class _HostSelector(selectors.BaseSelector):
         return self._events(ready) if ready else []
 
     def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
-        """Like `_poll`, but the request stream is the one that is written and read in the same host call."""
+        """Like `_poll`, but the host call writes and reads the request stream instead of the channel."""
         link = self.link
         if link is not None and (out := link.take()) and host.exchange(out, 0, 0)[0] & host.REFUSED:
             link.write(out)
@@ -227,14 +227,14 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self.check_free()
         self._host.link = link
         self._host.look()
-        _connected[:] = [self]
+        _connected_loops[:] = [self]
 
     def detach(self, link: GuestLink) -> None:
         """Stop handling the I/O of an RPC connection."""
         if self._host.link is link:
             self._host.link = None
             self._host.look()
-            _connected.clear()
+            _connected_loops.clear()
 
     def close(self) -> None:
         """Close the loop. If it holds the RPC connection, it can be reopened later."""
@@ -284,7 +284,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._host.on_idle = called
 
     def wait_here(self, answer: Answer) -> None:
-        """Wait for an RPC result inside the calling task's step, as long as nothing else is ready."""
+        """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""
         step: Any = self._step
         task: Any = asyncio.current_task(self)
         # Only in this task's own step: blocking in the step of a task that started it eagerly would stall
@@ -394,13 +394,13 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return answer
 
 
-_connected: Final[list[GuestLoop]] = []
+_connected_loops: Final[list[GuestLoop]] = []
 """The loop that holds the RPC connection, if any."""
 
 
 def new_event_loop() -> GuestLoop:
-    """Return an unused loop: the closed one that holds the RPC connection, or a new one (invariant 5)."""
-    for loop in _connected:
+    """Reopen and return the closed loop that holds the RPC connection, or else create a new loop."""
+    for loop in _connected_loops:
         if loop.is_closed():
             loop.open_again()
             return loop

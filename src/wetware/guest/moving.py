@@ -52,7 +52,7 @@ class _File(NamedTuple):
 
 _files: Final[list[_File]] = []
 _lost: Final[dict[int, str]] = {}
-"""The resources that cannot be restored, by descriptor, as error messages name them."""
+"""The names of the resources that cannot be restored, by descriptor, for use in error messages."""
 
 
 def note() -> Collection[str]:
@@ -81,7 +81,7 @@ def note() -> Collection[str]:
 
 
 def take_over(loop: GuestLoop | None) -> None:
-    """Reopen the resources that the snapshot refers to, or make them fail on use."""
+    """Reopen the resources that the snapshot refers to. Those that cannot be reopened fail on use."""
     host.disown()
     forget_host("this session was resumed in another process")
     if _files or _lost:
@@ -135,7 +135,7 @@ class _LostFile(io.RawIOBase):
 
 
 def _invalidate(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
-    """Make every object that uses one of these descriptors fail, because new files will reuse them."""
+    """Make all objects that use the lost descriptors fail, because new files will reuse the numbers."""
     for each in objects:
         if type(each) in _BUFFERS:
             with contextlib.suppress(ValueError, OSError):  # closed or detached

@@ -54,7 +54,7 @@ class Ended:
 
 
 class Process(ProcessHandle):
-    """A guest's handle to a process: a child, one that it was granted, or itself."""
+    """A guest's handle to a process: its child, a process that was granted to it, or itself."""
 
     capability = ProcessHandle.bootstrap
 

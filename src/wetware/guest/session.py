@@ -163,7 +163,7 @@ class Host:
         return Process((await undone_if_cancelled(spawned, spawned.process.kill)).process)
 
     def volume(self, name: str) -> Volume:
-        """Return a granted volume. Clients grant volumes with a name prefix; other spawners may omit it."""
+        """Return a granted volume by name, whether or not it was granted with the `volume:` prefix."""
         granted = [extra.name for extra in self.session.extra]
         return self.capability(VOLUME + name if VOLUME + name in granted else name, Volume)
 
@@ -173,7 +173,7 @@ class Host:
 
     # --- what this program offers ---
     async def provide(self, capability: Client | Server | None) -> None:
-        """Offer a capability to the holders of this process (`Process.capability`). None withdraws it."""
+        """Offer a capability that others get through `Process.capability`. Pass None to withdraw it."""
         self._offers = True
         await self._init.provide(capability=capability)
 
@@ -188,7 +188,7 @@ class Host:
 
     @contextlib.asynccontextmanager
     async def _block(self) -> AsyncIterator[Host]:
-        """Track one `connect` block. The last to exit withdraws what the program offers."""
+        """Track one `connect` block. When the last block exits, the program's offers are withdrawn."""
         self._blocks += 1
         try:
             yield self

@@ -54,7 +54,7 @@ _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _AWAITS_FLAG: Final = inspect.CO_COROUTINE
 _MAX_REPR: Final = 10_000
 _BYTES_PER_ITEM: Final = 8
-"""The estimated size of an array's element as plain data."""
+"""The estimated size of one array element when it is encoded as plain data."""
 
 _runners: Final[list[_SnippetRunner]] = []
 
@@ -86,7 +86,7 @@ class _SnippetRunner:
         asyncio.create_task = asyncio.tasks.create_task = self.create_task  # type: ignore[assignment]
 
     def begin(self, first: dict[str, Any]) -> None:
-        """Apply the settings in the first request, which hold for all later ones."""
+        """Apply the settings in the first request. They stay in effect for all later requests."""
         self._token = first["token"]
         self._max_value = first["max_value"]
         self._large_numbers = first.get("large_numbers", False)
@@ -122,11 +122,11 @@ class _SnippetRunner:
             size = len(plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
             display.keep(value)
-            return {"repr": _safe_repr(value), **self._converted(value)}
+            return {"repr": _safe_repr(value), **self._plain_value_field(value)}
         return {"value": value} if size <= self._max_value else {"repr": _safe_repr(value), "too_large": size}
 
-    def _converted(self, value: object) -> dict[str, Any]:
-        """Return the reply's field for the plain form of a value; empty if it has none, or a large one."""
+    def _plain_value_field(self, value: object) -> dict[str, Any]:
+        """Return a reply field with the value as plain data, or {} if that is impossible or too large."""
         with contextlib.suppress(Exception):  # the snippet has succeeded, and its value still has a `repr`
             plain = to_plain(value, self._max_value // _BYTES_PER_ITEM)
             if len(plain_data.encode(plain, large_numbers=self._large_numbers)) <= self._max_value:
@@ -184,7 +184,10 @@ class _SnippetRunner:
         return self._loop
 
     def create_task(self, work: Coroutine[Any, Any, Any], **options: Any) -> asyncio.Task[Any]:
-        """Create a task, even from a snippet that awaits nothing. It runs while later snippets await."""
+        """Create a task, even if the snippet awaits nothing.
+
+        The task runs whenever a later snippet awaits.
+        """
         loop = self._open_loop() if self.persistent else asyncio.get_running_loop()
         return loop.create_task(work, **options)
 
@@ -304,12 +307,12 @@ def _safe_repr(value: object) -> str:
 
 
 def _compile(source: str, name: str) -> list[CodeType]:
-    """Compile a snippet into parts, the last of which evaluates its final expression.
+    """Compile a snippet into parts. The last part evaluates the snippet's final expression.
 
-    If it cannot be split, the single part stores that value in the variable `_VALUE` names.
+    If the snippet cannot be split, its single part stores that value in the variable named by `_VALUE`.
     """
     linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
-    return _split(source, name) or [_with_value(source, name)]
+    return _split(source, name) or [_compile_storing_value(source, name)]
 
 
 def _split(source: str, name: str) -> list[CodeType]:
@@ -331,7 +334,7 @@ def _split(source: str, name: str) -> list[CodeType]:
     return [] if first.co_flags & _AWAITS_FLAG else [first, code]
 
 
-def _with_value(source: str, name: str) -> CodeType:
+def _compile_storing_value(source: str, name: str) -> CodeType:
     tree = ast.parse(source, name)
     if tree.body and isinstance(last := tree.body[-1], ast.Expr):
         target = ast.copy_location(ast.Name(_VALUE, ast.Store()), last)

@@ -25,7 +25,7 @@ class SandboxExtension(Extension):
 
     @cached_property
     def replicas(self) -> SessionCopies:
-        """This node's part in replicating saved sessions."""
+        """The object that replicates saved sessions to and from this node."""
         from wetware.sandbox.snapshots.session_copies import SessionCopies
 
         return SessionCopies(self._guests.blobs)

@@ -28,11 +28,11 @@ ITEM: Final = "item"
 
 
 def call_of(function: Callable[..., Any], argument: str, given: Collection[str] = ()) -> str:
-    """Return source that defines `function` and calls it, so that its value is the function's result.
+    """Return source code that defines and calls `function`, and evaluates to the call's result.
 
     Args:
         function: A `def` or `async def` function.
-        argument: The name of the variable to pass to it.
+        argument: The name of the variable to pass to the function.
         given: The names of the other variables that the sandbox defines.
 
     Raises:

@@ -61,7 +61,7 @@ __all__ = ["NEW_SESSION_ARGUMENTS", "Interpreter", "expiry"]
 
 _FIXED_AT_CREATION: Final = ("packages", "imports")
 NEW_SESSION_ARGUMENTS: Final = ("values", "files", "packages", "imports", "env")
-"""The arguments that only apply to a new session: a forked or resumed one already reflects them."""
+"""The arguments that apply only to a new session. A forked or resumed session keeps the originals."""
 INTERRUPT_GRACE_SECONDS: Final = 1.0
 """How long an interrupted snippet may take to stop before the interpreter is killed."""
 
@@ -114,7 +114,11 @@ class Interpreter:
                 if spec.get(name):
                     raise LocalError(f"cannot change {name} of a saved session: pass them when it is created")
         self._limits = Limits.of(spec.get("limits"))
-        self._given = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
+        self._granted_capabilities = [
+            *(spec.get("capabilities") or {}).values(),
+            spec.get("http"),
+            spec.get("tcp"),
+        ]
         self._token = new_token()
         self._process: Any = None
         self._calls: TracedCalls | None = None
@@ -203,7 +207,10 @@ class Interpreter:
 
     @property
     def ended(self) -> ExitReason | None:
-        """The exit reason, or None while it runs. If this object killed it, the reason for the kill."""
+        """The exit reason, or None while the interpreter runs.
+
+        If this object killed the process, it is the reason for that kill.
+        """
         if not self._tasks or not self._tasks[2].done():
             return None
         reason: ExitReason = self._tasks[2].result()
@@ -288,10 +295,10 @@ class Interpreter:
     async def _take_state(self) -> SavedSession:
         sessions = sessions_of(self._node)
         async with self._exclusive():
-            rested = await self._rested()
+            rested = await self._capture_process()
         return await sessions.taken(rested, self._limits)  # outside the lock: snippets can run again
 
-    async def _rested(self) -> Any:
+    async def _capture_process(self) -> Any:
         """Capture the idle process, for `Sessions.taken`. The caller must hold the lock."""
         return await sessions_of(self._node).rest(self._process, self._send({"rest": True}))
 
@@ -331,7 +338,7 @@ class Interpreter:
         self._reply = None
         stopped: ExitReason | None = None
         try:
-            async with time_limit(seconds, self._given) as limit:
+            async with time_limit(seconds, self._granted_capabilities) as limit:
                 await self._send(message)
                 reply = await self._wait_for_reply(checked=True)
             if reply is None and self.alive:

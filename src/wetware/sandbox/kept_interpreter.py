@@ -123,7 +123,7 @@ class KeptInterpreter(Interpreter):
     async def _save_under_name(self) -> None:
         """Save the session. The caller must hold the lock."""
         sessions = self._sessions
-        taken = await sessions.taken(await self._rested(), self._limits)
+        taken = await sessions.taken(await self._capture_process(), self._limits)
         await sessions.keep(taken, self._name, expires=expiry(self._expires))
 
     async def close(self) -> None:

@@ -28,7 +28,7 @@ from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import LocalError
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
-from wetware.wasm.python.declared import is_of_index, script_requirements
+from wetware.wasm.python.declared import is_index_requirement, script_requirements
 from wetware.wasm.python.preloading import IMPORTS, imports_file
 from wetware.wasm.python.program import RUN_SNIPPETS
 from wetware.wasm.python.wheels import PYTHON
@@ -52,7 +52,7 @@ for name in sorted({file.removesuffix(".py") for file in os.listdir(sys.path[-1]
 """
 
 _program_paths: Final[dict[tuple[object, ...], Path]] = {}
-"""Program paths by requirements and imports. Excludes programs built from local wheels, which may change."""
+"""Cached program paths, by requirements and imports. Programs with local wheels are not cached."""
 _MAX_CACHED_PATHS: Final = 100
 
 
@@ -72,14 +72,14 @@ async def program_with(
         BrokenError: The package index is unreachable.
     """
     if isinstance(packages, str | Path):
-        raise LocalError(f'packages is a list: ["{packages}"]')
+        raise LocalError(f'packages must be a list, such as ["{packages}"]')
     given = list(packages)
     requirements = sorted({each for each in given if isinstance(each, str)})
     links = sorted({each for each in given if isinstance(each, Path)})
     if len(requirements) + len(links) < len(set(given)):
         raise LocalError("each entry of packages must be a requirement string, or a Path to wheels")
     for requirement in requirements:
-        if not is_of_index(requirement):  # pip would treat other strings as options, files or URLs
+        if not is_index_requirement(requirement):  # pip would treat other strings as options, files or URLs
             raise LocalError(f'invalid requirement {requirement[:80]!r}: name a package, such as "jinja2>=3"')
     modules = imports_file(imports)
     key = *requirements, modules
@@ -112,7 +112,7 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
     except (ValueError, LocalError) as error:
         raise BundleError(f"its script metadata is invalid: {error}; correct it") from None
     for requirement in requirements:
-        if not is_of_index(requirement):
+        if not is_index_requirement(requirement):
             raise BundleError(
                 f"its script metadata names {requirement[:80]!r}, which is not a package from an index: "
                 "use `ww build` for wheels from other sources"

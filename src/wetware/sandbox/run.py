@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 __all__ = ["DEFAULT_DEADLINE_SECONDS", "DEFAULT_OUTPUT_BYTES", "RunSpec", "Spawner", "run"]
 
 DEFAULT_DEADLINE_SECONDS: Final = 30.0
-"""The default time limit. A CPU time limit, if set, is added to it."""
+"""The default wall-clock time limit. If a CPU time limit is set, it is added to this default."""
 DEFAULT_OUTPUT_BYTES: Final = 8 << 20
 """The default output limit of a run, for stdout and stderr together."""
 
@@ -192,7 +192,7 @@ async def _start_snippet(
     options: dict[str, Any],
 ) -> Running:
     """Start an interpreter, with the snippet and its stdin as its standard input."""
-    output, allowed = limits.output or 0, _with_reply(limits)
+    output, allowed = limits.output or 0, _with_reply_allowance(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
     if (ceiling := getattr(node, "max_output", None)) is not None and ceiling < (allowed.output or 0):
         allowed = replace(allowed, output=ceiling)
@@ -224,7 +224,7 @@ def _spawn_method(node: Spawner, on_output: Callable[[str], object] | None) -> A
 
 
 async def program_of(node: Spawner, options: dict[str, Any]) -> bytes | Path:
-    """Pop `packages` and `imports` from `options`, and return the snippet runner that has them."""
+    """Remove `packages` and `imports` from `options`, and return a snippet runner that includes them."""
     packages, imports = options.pop("packages", ()), options.pop("imports", ())
     if not packages and not imports:
         return PROGRAM
@@ -257,7 +257,7 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
 
 
 def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray, allowed: int) -> ExitReason:
-    """Truncate output that exceeds the limit and return that limit as the reason; otherwise `reason`."""
+    """Truncate output that exceeds the limit. Return the `Limit` if it was exceeded, or else `reason`."""
     used = len(output) + len(errors)
     if used <= allowed:
         return reason
@@ -267,7 +267,7 @@ def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray,
 
 
 @lru_cache(64)
-def _with_reply(limits: Limits) -> Limits:
+def _with_reply_allowance(limits: Limits) -> Limits:
     """Return the limits of a snippet's process, with extra output allowance for the reply."""
     return replace(limits, output=(limits.output or 0) + 2 * MAX_FILE_BYTES)
 
@@ -299,7 +299,10 @@ def as_bytes(stdin: object) -> bytes:
 
 
 def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], dict[str, Client | Server]]:
-    """Return the variable names of host objects, and every given object as a capability by name."""
+    """Convert the given objects to capabilities.
+
+    Returns the names of those that are host objects, which become variables, and all capabilities by name.
+    """
     names: list[str] = []
     capabilities: dict[str, Client | Server] = {}
     for name, what in (given or {}).items():

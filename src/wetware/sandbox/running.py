@@ -35,7 +35,7 @@ READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
 """How long to wait for a stopped process to exit and deliver its last output."""
 SHORT_RUN_SECONDS: Final = 0.02
-"""Most runs finish within this time. Their output is read in one call, without creating tasks."""
+"""The time within which most runs finish. Such runs are read in one call, without creating tasks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,7 +81,7 @@ class Running:
         self._forwarders = (
             None if on_output is None else (_OutputForwarder(on_output, token), _OutputForwarder(on_output))
         )
-        self._killing: asyncio.Future[Any] | None = None
+        self._kill_task: asyncio.Future[Any] | None = None
 
     async def finish(self) -> tuple[ExitReason, ProcessInfo | None]:
         """Read the output until the process ends, and return its exit reason and final state.
@@ -172,18 +172,18 @@ class Running:
             await ended
 
     def _check_output(self) -> None:
-        """Deliver new output, and kill a snippet that exceeds its limit (lower than its process's)."""
+        """Deliver new output, and kill the snippet if it has exceeded its output limit."""
         if self._forwarders is not None:
             self._forwarders[0].more(self.output)
             self._forwarders[1].more(self.errors)
         if (
             self.token
-            and self._killing is None
+            and self._kill_task is None
             and len(self.output) + len(self.errors) > self.max_output
             and self.token.encode() not in self.output
         ):
-            self._killing = asyncio.ensure_future(self._kill())
-            self._killing.add_done_callback(_ignore_error)
+            self._kill_task = asyncio.ensure_future(self._kill())
+            self._kill_task.add_done_callback(_ignore_error)
 
 
 class _OutputForwarder:
@@ -245,6 +245,6 @@ async def _all_done(tasks: list[asyncio.Future[Any]]) -> None:
 
 
 def _ignore_error(killing: asyncio.Future[Any]) -> None:
-    """Retrieve and ignore the error of a kill, which is unnecessary if the node was lost."""
+    """Ignore the error of a failed kill. If the node was lost, the process is gone anyway."""
     if not killing.cancelled():
         killing.exception()

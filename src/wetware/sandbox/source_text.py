@@ -16,9 +16,10 @@ _PATH: Final = r"[\w.~/\\@+-]+"
 
 
 def reject_file_name(source: str) -> None:
-    """Raise `LocalError` if `source` is nothing but the name of a program's file.
+    """Raise `LocalError` if `source` is just the file name of a program.
 
-    As Python, `hello.wat` is an attribute lookup, and would fail with a `NameError` that hides the mistake.
+    Run as Python, `hello.wat` is an attribute lookup, and would fail with a `NameError` that hides the
+    mistake.
     """
     if len(source) > _MAX_PATH_LENGTH or not (name := source.strip()).lower().endswith(_SUFFIXES):
         return

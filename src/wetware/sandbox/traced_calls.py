@@ -1,4 +1,4 @@
-"""The spans of the calls that a process makes to its capabilities. Imported only if tracing is on."""
+"""Creates spans for a process's calls to its capabilities. Imported only if tracing is on."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 __all__ = ["TracedCalls"]
 
 MAX_CALL_SPANS: Final = 10_000
-"""The maximum number of calls of one run or snippet that get a span. Further calls are only counted."""
+"""The maximum number of call spans per run or snippet. Further calls are only counted."""
 MAX_NAME_LENGTH: Final = 100
 _HTTP_METHODS: Final = frozenset(
     {"GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH"}
@@ -35,11 +35,11 @@ _DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 
 
 class TracedCalls:
-    """Wraps the capabilities in the options of a spawn, in place.
+    """Traces capability calls, by replacing the capabilities in a spawn's options with wrappers.
 
     Attributes:
-        tracer: creates the spans.
-        parent: the context of the current run or snippet, or of the last one.
+        tracer: The tracer that creates the spans.
+        parent: The context of the current or most recent run or snippet.
     """
 
     def __init__(self, tracer: Tracer, options: dict[str, Any]) -> None:
@@ -65,12 +65,12 @@ class TracedCalls:
         self.parent, self._count = set_span_in_context(span), 0
 
     def leave(self, span: Span) -> None:
-        """Record in the span given to `enter` whether calls were left without a span."""
+        """Record the total number of calls on `span`, if there were too many to give each its own span."""
         if self._count > MAX_CALL_SPANS:
             span.set_attribute("wetware.calls", self._count)
 
     def end_open_calls(self) -> None:
-        """End the spans of the calls that the exit of the process has cut off."""
+        """End the spans of calls that were still in progress when the process exited."""
         while self._open:
             self._open.popitem()[1].end()
 
@@ -97,9 +97,9 @@ class TracedCalls:
 
 
 class _TracedObject(HostObject_Server):
-    """Calls a function of this program with its span current, so that the function's own spans are children.
+    """Calls a host function with the call's span active, so that spans it creates become children.
 
-    A membrane cannot do that: the call that it forwards runs later, in another context.
+    A membrane cannot do that, because it forwards the call later, in another context.
     """
 
     __slots__ = ("_calls", "_name", "_target")

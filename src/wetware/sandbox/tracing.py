@@ -52,7 +52,7 @@ def set_error(span: Span, error_type: str, description: str = "") -> None:
 
 
 class Traced:
-    """The span of something that runs code."""
+    """The span of a run, snippet or task."""
 
     def __init__(self, span: Span) -> None:
         self.span = span
@@ -66,7 +66,7 @@ class Traced:
 
 @contextmanager
 def current_span(tracer: Tracer, name: str, **options: Any) -> Iterator[Span]:
-    """Start a span and make it current. An exception fails it, but only its type is recorded."""
+    """Start a span and make it current. On an exception, mark it as failed and record only the type."""
     with tracer.start_as_current_span(
         name, record_exception=False, set_status_on_exception=False, **options
     ) as span:
@@ -102,13 +102,13 @@ def _traced_code(name: str, node: object, calls: TracedCalls, *, last: bool) -> 
 
 
 def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[Traced | None]:
-    """Return the span of a run, and wrap the capabilities in its `options`."""
+    """Return a context manager that traces a run, and wrap the capabilities in `options`."""
     calls = trace_calls(options)
     return nullcontext() if calls is None else _traced_code("run", node, calls, last=True)
 
 
 def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextManager[Traced | None]:
-    """Return the span of one snippet of an interpreter, given the interpreter's result of `trace_calls`."""
+    """Return a context manager that traces one snippet. `calls` is the result of `trace_calls`."""
     return nullcontext() if calls is None else _traced_code("snippet", node, calls, last=False)
 
 
@@ -140,7 +140,7 @@ def traced_send(queue: str, count: int) -> Iterator[str]:
 
 @contextmanager
 def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> Iterator[Traced | None]:
-    """Trace an attempt of a job or a turn of a function, linked to the span of `traced_send`."""
+    """Trace one job attempt or function turn, with a link to the span from `traced_send`."""
     if (tracer := _tracer()) is None:
         yield None
         return

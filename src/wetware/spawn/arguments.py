@@ -18,14 +18,14 @@ if TYPE_CHECKING:
 __all__ = ["check_arguments", "two_at_one_path"]
 
 
-class _Granted(Protocol):
+class _GrantedDirectory(Protocol):
     @property
     def host(self) -> Path: ...
     @property
     def guest(self) -> str: ...
 
 
-G = TypeVar("G", bound=_Granted)
+G = TypeVar("G", bound=_GrantedDirectory)
 
 
 def two_at_one_path(directories: Iterable[G]) -> tuple[G, G] | None:
@@ -40,12 +40,12 @@ def two_at_one_path(directories: Iterable[G]) -> tuple[G, G] | None:
 
 def _check_args(given: Any) -> None:
     if isinstance(given, str):
-        raise LocalError(f"the arguments are one string, {given!r}; give a list of strings")
+        raise LocalError(f"args must be a list of strings, not the single string {given!r}")
 
 
 def _check_env(given: Any) -> None:
     if not isinstance(given, Mapping):
-        raise LocalError(f"the environment is {given!r}; give a mapping of names to values")
+        raise LocalError(f"env must be a mapping of names to values, not {given!r}")
 
 
 def _check_dirs(given: Any) -> None:
@@ -54,7 +54,7 @@ def _check_dirs(given: Any) -> None:
     if isinstance(given, str | Path):
         given = (given,)
     if not isinstance(given, Collection):
-        raise LocalError(f"the directories are {given!r}; give a list of them")
+        raise LocalError(f"dirs must be a list of directories, not {given!r}")
     for directory in given:
         if isinstance(directory, str | Path):
             raise LocalError(
@@ -66,7 +66,7 @@ def _check_dirs(given: Any) -> None:
 
 def _check_limits(given: Any) -> None:
     if isinstance(given, str | int | float):
-        raise LocalError(f"the limits are {given!r}; pass a Limits object, such as Limits(memory='64MiB')")
+        raise LocalError(f"invalid limits {given!r}; pass a Limits object, such as Limits(memory='64MiB')")
 
 
 def _check_executor(given: Any) -> None:
@@ -76,7 +76,7 @@ def _check_executor(given: Any) -> None:
 
 def _check_capabilities(given: Any) -> None:
     if not isinstance(given, Mapping):
-        raise LocalError(f"the capabilities are {given!r}; give a mapping of names to capabilities")
+        raise LocalError(f"capabilities must be a mapping of names to capabilities, not {given!r}")
 
 
 _CHECKS: Final[Mapping[str, Callable[[Any], None]]] = {

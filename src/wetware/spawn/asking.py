@@ -21,16 +21,16 @@ if TYPE_CHECKING:
 __all__ = ["ASKING", "asking_of", "follow"]
 
 ASKING: Final = "ww.asking"
-"""The name under which a spawner sends the notifier among the capabilities. The process never receives it."""
+"""The capability name under which a spawner sends the notifier. The process never receives it."""
 
 
 def asking_of(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
-    """Return the notifier capability for a remote process, or nothing if no leash asks for approval."""
+    """Return the notifier capability for a remote process, or {} if no leash requires approval."""
     watches = deciding(capabilities)
-    return {ASKING: _Asking(watches)} if watches else {}
+    return {ASKING: _ApprovalWaitNotifier(watches)} if watches else {}
 
 
-class _Asking(Asking_Server):
+class _ApprovalWaitNotifier(Asking_Server):
     """Reports whether any of several stopwatches is running."""
 
     def __init__(self, watches: list[Stopwatch]) -> None:

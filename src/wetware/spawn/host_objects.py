@@ -65,7 +65,7 @@ call_number = idempotency_key
 @renamed_keywords(most="max_calls")
 def exported(
     what: object, *, only: Collection[str] | None = None, max_calls: int | Mapping[str, int] | None = None
-) -> _Exported:
+) -> _ExportedObject:
     """Turn a function, an object, or a new instance of a class into a capability.
 
     Args:
@@ -81,7 +81,7 @@ def exported(
     """
     target = _instance_of(what) if inspect.isclass(what) else what
     methods: dict[str, Callable[..., Any]] = {}
-    if isinstance(own := capability_of(target), _Exported):
+    if isinstance(own := capability_of(target), _ExportedObject):
         methods = dict(own.functions)  # a queue, for example, exposes only its guest-safe methods
     elif inspect.isroutine(target):
         methods[""] = target
@@ -101,7 +101,7 @@ def exported(
             f"a value of type {type(target).__name__} has no method that could be called; "
             "pass plain data in the `values` of a run, or as arguments"
         )
-    return _Exported(methods, Allowance(max_calls, "calls"))
+    return _ExportedObject(methods, Allowance(max_calls, "calls"))
 
 
 def _instance_of(kind: type) -> object:
@@ -128,10 +128,10 @@ def as_capability(given: object) -> Client | Server:
 
 def methods_of(held: Client | Server) -> Collection[str] | None:
     """Return the method names of an exported object ("" for a function), or None for other capabilities."""
-    return held.functions.keys() if isinstance(held, _Exported) else None
+    return held.functions.keys() if isinstance(held, _ExportedObject) else None
 
 
-class _Exported(HostObject_Server):
+class _ExportedObject(HostObject_Server):
     """The server for an exported function or object. A function's method name is ""."""
 
     __slots__ = ("_allowance", "_methods", "_semaphore")
@@ -145,7 +145,7 @@ class _Exported(HostObject_Server):
 
     @property
     def functions(self) -> Mapping[str, Callable[..., Any]]:
-        """The methods by their names."""
+        """The exported methods, by name."""
         return self._methods
 
     async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:  # noqa: ARG002 - the schema's

@@ -1,4 +1,4 @@
-"""Distinguishes a capability that a node is too old to have from one that its policy does not grant."""
+"""Detects that a capability is missing because the node is too old, not because of its policy."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ __all__ = ["CHUNK_BYTES", "Input", "Output", "ProcessCapability", "ProcessHandle
 
 C = TypeVar("C", bound="Client")
 Ask = Callable[[Awaitable[Any]], Awaitable[Any]]
-"""Awaits a response that the node should be able to give immediately, and may apply a timeout."""
+"""A function that awaits a response which should arrive promptly, and may apply a timeout."""
 
 CHUNK_BYTES: Final = 64 << 10
 """The maximum size of one write or read."""
@@ -169,7 +169,11 @@ class ProcessHandle:
         await self._ask(self.client.kill())
 
     async def pause(self, *, force: bool = False) -> None:
-        """Pause the process through the program's own handler, or immediately without one or with `force`."""
+        """Pause the process.
+
+        The program's own pause handler is used if it has one. Otherwise, or with `force`, the process is
+        suspended immediately.
+        """
         await self._ask(self.client.suspend() if force else self.client.pause())
 
     async def resume(self) -> None:

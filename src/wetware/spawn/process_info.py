@@ -1,4 +1,4 @@
-"""A snapshot of a process and its exit reason, as values and in the form of `process.capnp`."""
+"""Converts process snapshots and exit reasons to and from the structs of `process.capnp`."""
 
 from __future__ import annotations
 

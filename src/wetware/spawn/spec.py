@@ -26,7 +26,7 @@ __all__ = ["SERVE", "VOLUME", "SpawnSpec", "capability_of", "is_isolated"]
 VOLUME: Final = "volume:"
 """The prefix of a volume's name among the capabilities of a session."""
 SERVE: Final = "serve"
-"""The name of the grant to listen on addresses, in a session's capabilities and in a policy."""
+"""The name of the grant that allows listening on addresses. Sessions and policies both use it."""
 
 
 class SpawnSpec(TypedDict, total=False):
@@ -76,7 +76,7 @@ def is_isolated(isolation: str) -> bool:
 
 
 def capability_of(value: Any) -> Any:
-    """Return the capability inside a wetware object, such as a channel or process; else `value` itself.
+    """Return the capability that a wetware object (a channel, say) wraps, or else `value` itself.
 
     The caller's own objects are never unwrapped, because a capability that they hold may be private.
     """

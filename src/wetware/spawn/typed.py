@@ -64,7 +64,7 @@ def _convert(value: Any, kind: Any, name: str) -> Any:
         kind = type(None)
     concrete = origin or kind
     if not isinstance(concrete, type):
-        raise TypeError(f"the host's function declares {name} as {kind!r}, which plain data cannot be")
+        raise TypeError(f"the host's function declares {name} as {kind!r}, which is not a plain data type")
     if typing.is_typeddict(concrete) or dataclasses.is_dataclass(concrete):
         return _convert_fields(value, concrete, name)
     if issubclass(concrete, enum.Enum):

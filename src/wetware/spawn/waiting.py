@@ -19,9 +19,9 @@ __all__ = ["deadline_of", "time_limit"]
 
 
 def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | None:
-    """Return a deadline that excludes approval waits of the `given` capabilities.
+    """Return a deadline that pauses while any of the `given` capabilities waits for approval.
 
-    Returns None if there is no time limit, or if none of them can wait for approval.
+    Returns None if there is no time limit, or if no capability can wait for approval.
     """
     if seconds is None:
         return None
@@ -33,7 +33,7 @@ def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | No
 
 @contextlib.asynccontextmanager
 async def time_limit(seconds: float, given: Iterable[object]) -> AsyncIterator[asyncio.Timeout]:
-    """Like `asyncio.timeout`, but exclude approval waits of the `given` capabilities."""
+    """Like `asyncio.timeout`, but pause while any of the `given` capabilities waits for approval."""
     deadline = deadline_of(seconds, given)
     loop = asyncio.get_running_loop()
     async with asyncio.timeout(seconds if deadline is None else None) as limit:

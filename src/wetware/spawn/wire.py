@@ -42,12 +42,14 @@ _CHANNELS: Final = {
     SpawnRequest.Channel.LISTENER: "listener",
     SpawnRequest.Channel.NONE: "none",
 }
-_TRANSLATED: Final = frozenset(
+_TRANSLATED_ARGUMENTS: Final = frozenset(
     {"args", "name", "env", "dirs", "limits", "stdin", "stdout", "stderr"}
     | {"executor", "cap_store", "capabilities", "view", "isolation"}
 )
 """The arguments that are represented differently in the request."""
-_PASSED_THROUGH: Final = tuple(name for name in SpawnSpec.__annotations__ if name not in _TRANSLATED)
+_PASS_THROUGH_ARGUMENTS: Final = tuple(
+    name for name in SpawnSpec.__annotations__ if name not in _TRANSLATED_ARGUMENTS
+)
 
 
 class Spawner(Protocol):
@@ -86,7 +88,7 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
         stderr=stderr,
         limits=_limits(given.get("limits")),
     )
-    for name in given.keys() - _TRANSLATED:
+    for name in given.keys() - _TRANSLATED_ARGUMENTS:
         if given[name] is not None and hasattr(SpawnRequest, name):
             setattr(request, name, capability_of(given[name]))
     stdin = given.get("stdin", "closed")
@@ -159,7 +161,7 @@ def _volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
 
 # --- reading ---
 def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[str, Any]:
-    """Decode the arguments of a request, except its program, limits, directories and parent or links.
+    """Decode a request's spawn arguments, except its program, limits, directories, parent and links.
 
     Args:
         request: The request from a client or a guest.
@@ -170,7 +172,11 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
     """
     arguments: dict[str, Any] = {
         **session_arguments(request.session),
-        **{name: _detached_copy(value) for name in _PASSED_THROUGH if (value := getattr(request, name))},
+        **{
+            name: _detached_copy(value)
+            for name in _PASS_THROUGH_ARGUMENTS
+            if (value := getattr(request, name))
+        },
         "name": request.name or None,
         "args": list(request.args),
         "env": {variable.name: variable.value for variable in request.env},
@@ -190,12 +196,12 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
 
 
 def _detached_copy(value: Any) -> Any:
-    """Copy a value that is a view into the message, which would keep the whole message in memory."""
+    """Copy a value if it is a view into the message. A view would keep the whole message in memory."""
     return bytes(value) if isinstance(value, memoryview) else value
 
 
 def session_arguments(session: Session) -> dict[str, Any]:
-    """Convert the grants in a session that a spawner built to spawn arguments."""
+    """Convert the grants in a spawner's session to spawn arguments."""
     local = session.local
     return {
         "view": session.view or None,

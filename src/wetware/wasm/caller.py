@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.gathered_output import GatheredOutput
+    from wetware.wasm.gathered_output import BufferedGuestOutput
     from wetware.wasm.limits import Limits
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 __all__ = ["Caller", "Guest"]
 
 
-class OnRest(Protocol):
-    """A one-shot callback that snapshots a process when it becomes idle, if it was `prepared` for that."""
+class IdleCallback(Protocol):
+    """A one-shot callback that snapshots a process once the process is idle and `prepared` is set."""
 
     prepared: bool
 
@@ -83,14 +83,14 @@ class Caller(Waker, Protocol):
     yield_now: bool
     waiting_for: list[tuple[int, int, int]] | None
     clock_base: int
-    gathered: GatheredOutput | None
+    gathered: BufferedGuestOutput | None
     limits: Limits
     wasi: WasiSetup | None
     network: Network | None
     interrupt: Callable[[], None] | None
     handles: Any
     keep: Any
-    on_rest: OnRest | None
+    on_rest: IdleCallback | None
     for_host: bool
     memory_bytes: int
     max_memory: int
@@ -115,7 +115,7 @@ class Caller(Waker, Protocol):
         """Complete the pending host call with an errno."""
 
     def count_short_write(self) -> None:
-        """Count a short write. After a few, the guest's module starts buffering its output."""
+        """Count a short write. After several short writes, the guest starts buffering its output."""
 
     def interrupted(self) -> bool:
         """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted."""

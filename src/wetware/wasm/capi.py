@@ -48,7 +48,7 @@ def _locate() -> tuple[Path, str]:
     for entry in os.listdir(package.parent):  # noqa: PTH208 - a list of names is quicker than a list of paths
         if match := re.fullmatch(r"wasmtime-([0-9]+(?:\.[0-9]+)*)\.dist-info", entry):
             return library, match[1]
-    raise LocalError("the installed wasmtime package carries no version; reinstall it from its wheel")
+    raise LocalError("the installed wasmtime package has no version metadata; reinstall it from its wheel")
 
 
 _path, VERSION = _locate()
@@ -339,6 +339,9 @@ def take_trap(trap: int) -> tuple[int | None, str]:
 
 
 def check(error: int) -> None:
-    """Raise `InternalError` if a call failed that no guest should be able to make fail."""
+    """Raise `InternalError` if a wasmtime call returned an error.
+
+    Use it for calls that guests cannot make fail.
+    """
     if error:
         raise InternalError(f"wasmtime: {take_error(error)}")

@@ -281,7 +281,10 @@ class Engine:
         return out.value
 
     def leave(self, store: int, held: object) -> None:
-        """Defer a store's deletion to `tidy`. Until then, keep `held`, which it refers to, alive."""
+        """Defer a store's deletion until `tidy`.
+
+        The store refers to `held`, which is kept alive until then.
+        """
         self._deferred_stores.append((store, held))
         if len(self._deferred_stores) > MAX_DEFERRED_STORES:
             self._delete_deferred()

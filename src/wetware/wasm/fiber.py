@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm import capi
-from wetware.wasm.gathered_output import GatheredOutput, Watch
+from wetware.wasm.gathered_output import BufferedGuestOutput, Watch
 from wetware.wasm.hostcall import CURRENT, PENDING, Fault
 from wetware.wasm.limits import Limits
 from wetware.wasm.streams.channel import Listener
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
-    from wetware.wasm.caller import OnRest
+    from wetware.wasm.caller import IdleCallback
     from wetware.wasm.preemption import Clock
     from wetware.wasm.program import Program
     from wetware.wasm.streams.channel import Channel, Reader
@@ -54,7 +54,7 @@ BLOCKED: Final = 2
 SHORT_WRITES_BEFORE_BUFFERING: Final = 4
 """The number of short writes after which a process buffers its output. Quiet programs rarely write more."""
 RECOUNT_NS: Final = 50_000_000
-"""The CPU time between two counts of the image pages that a process has dirtied."""
+"""The CPU time between two counts of a process's dirty image pages, in nanoseconds."""
 SLICE_NS: Final = 5_000_000
 """How long a fiber that keeps making host calls may run before another fiber gets a turn."""
 
@@ -141,10 +141,10 @@ class Fiber:
             "memory_bytes",
             "max_memory",
         ),
-        *("moving_to_loop", "network", "nonblocking", "ns_per_answer", "output_used", "outputs", "over"),
+        *("moving_to_loop", "network", "nonblocking", "ns_per_response", "output_used", "outputs", "over"),
         *("owner", "program", "reason", "recount_at", "refused_memory"),
         *("reserved", "results", "short_slices", "size", "state", "store", "streams", "suspended"),
-        *("application", "gather_watch", "gathered", "unchanged", "waiting_for", "wanted", "wasi", "woken"),
+        *("application", "output_watch", "gathered", "unchanged", "waiting_for", "wanted", "wasi", "woken"),
         *("interrupt", "on_rest", "short_writes", "yield_now"),
     )
 
@@ -168,7 +168,7 @@ class Fiber:
         self.streams = abi.CHANNEL  # how many of the lowest descriptors are initially streams
         self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
         self._reader: Reader | None = None  # the guest's end of the stream from its host
-        self._emptied = 0  # the reader's `emptied` count at the last `take_answers`
+        self._emptied = 0  # the reader's `emptied` count at the last `take_response_count`
         self.wasi = wasi
         self.owner = owner
         self.nonblocking = _NO_STREAMS
@@ -178,7 +178,7 @@ class Fiber:
         self.suspended = False
         self.woken = False
         self.short_slices = 0  # consecutive short slices
-        self.ns_per_answer = 0  # CPU time per host response, in the last slice
+        self.ns_per_response = 0  # CPU time per host response, in the last slice
         self.host_ns = 0  # CPU time in this slice that was spent in host callbacks
         self.called_from_runner = False  # the last event loop callback came from a runner
         self.moving_to_loop = False  # waiting for the event loop's thread to take it over
@@ -213,17 +213,17 @@ class Fiber:
         self.keep: Any = None  # the program's per-process state: linkers, or a call's arguments
         self.handles: Any = None  # a component's resource table
         self.network: Network | None = None  # the network that the guest's sockets reach
-        self.gathered: GatheredOutput | None = None
-        self.gather_watch: Watch | None = None  # flushes buffered output if there are no time slices
+        self.gathered: BufferedGuestOutput | None = None
+        self.output_watch: Watch | None = None  # flushes buffered output if there are no time slices
         self.short_writes = 0
         self.interrupt: Callable[[], None] | None = None
-        self.on_rest: OnRest | None = None
+        self.on_rest: IdleCallback | None = None
         self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
 
     def adopt(
         self, limits: Limits, stdin: Input, stdout: Output, stderr: Output, wasi: WasiSetup, owner: Any
     ) -> None:
-        """Assign a prestarted, waiting fiber to a process, resetting its clocks as if it had just started."""
+        """Assign a prestarted, waiting fiber to a process, and reset the fiber's clocks."""
         self.limits = limits
         self.inputs = {0: stdin}
         self.outputs = {1: stdout, 2: stderr}
@@ -269,7 +269,9 @@ class Fiber:
     # --- methods for host functions, as in `Caller` ---
     def is_stream(self, descriptor: int) -> bool:
         """Return whether a descriptor is a stream, rather than a file or directory."""
-        return descriptor in self.inputs or descriptor in self.outputs or descriptor >= abi.ACCEPTED
+        return (
+            descriptor in self.inputs or descriptor in self.outputs or descriptor >= abi.ACCEPTED_CONNECTION
+        )
 
     @property
     def has_files(self) -> bool:
@@ -277,8 +279,8 @@ class Fiber:
 
     @property
     def maps(self) -> int:
-        """The number of memory maps charged to the process."""
-        return self.program.maps_of(self)
+        """The number of memory maps that are charged to the process."""
+        return self.program.memory_map_count_of(self)
 
     def wake(self) -> None:
         """Make the fiber runnable if it is waiting. Thread-safe."""
@@ -322,14 +324,14 @@ class Fiber:
         self._native[_FLAG] = 1
 
     def count_short_write(self) -> None:
-        """Count a short write. After a few, the guest's module starts buffering its output."""
+        """Count a short write. After several short writes, the guest starts buffering its output."""
         self.short_writes += 1
         if self.short_writes == SHORT_WRITES_BEFORE_BUFFERING and self.program.gathers:
             self.for_host = True  # or the output buffer would count against the guest's limit
-            address = self.program.begin_gathering(self, self.block + _INSTANCE, self.block + _VALUE)
+            address = self.program.start_output_buffering(self, self.block + _INSTANCE, self.block + _VALUE)
             self.for_host = False
             if address:
-                self.gathered = GatheredOutput(self, address, self.gather_watch)
+                self.gathered = BufferedGuestOutput(self, address, self.output_watch)
 
     # --- methods for the scheduler ---
     def flush_output(self) -> None:
@@ -337,7 +339,7 @@ class Fiber:
         for output in self.outputs.values():
             output.suspend()
 
-    def take_answers(self) -> int:
+    def take_response_count(self) -> int:
         """Return how often the guest has drained its input from the host since the last call."""
         if self._reader is None:
             return 0
@@ -438,7 +440,7 @@ class Fiber:
         """Start calling an export that has no parameters or results, and return the call's future."""
         block = self.block
         if self._export(None, name) != capi.EXTERN_FUNC:
-            raise RuntimeError(f"export {name.decode()} vanished")
+            raise RuntimeError(f"the instance has no export named {name.decode()}")
         function = block + _EXTERN + 8
         return capi.func_call_async(self.context, function, 0, 0, 0, 0, block + _TRAP, block + _ERROR)
 
@@ -475,7 +477,7 @@ class Fiber:
             self.store = 0
         if self.gathered is not None:
             self.gathered = None
-            self.program.end_gathering()
+            self.program.end_output_buffering()
         self.program.release_instance(self)
         self.network = None
         self.attempt = self.waiting_for = None
@@ -509,7 +511,7 @@ class Fiber:
         return self.memory_bytes - self.unchanged
 
     def recount(self) -> Limit | None:
-        """Recount the dirtied part of the image. Return the limit that this exceeds, if any."""
+        """Recount the dirty pages of the image. Return the memory limit that is now exceeded, if any."""
         self.recount_at = self.cpu_ns + RECOUNT_NS
         self.unchanged = self.program.engine.memories.unchanged(self)
         return None if self.owner is None else self._scheduler.cover(self)

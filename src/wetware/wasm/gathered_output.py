@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["GatheredOutput", "Watch"]
+__all__ = ["BufferedGuestOutput", "Watch"]
 
 
 class Watch(Protocol):
@@ -35,12 +35,14 @@ class Watch(Protocol):
 
     lock: threading.Lock
 
-    def rouse(self, output: GatheredOutput) -> None:
+    def start_watching(self, output: BufferedGuestOutput) -> None:
         """Start watching, because the process may buffer output from now on."""
 
 
-class GatheredOutput:
-    """The output buffer of one process, which is in a memory that the guest writes to.
+class BufferedGuestOutput:
+    """The output buffer of one process.
+
+    The buffer is in a linear memory, and the guest writes to it directly.
 
     Args:
         caller: The process.
@@ -82,7 +84,7 @@ class GatheredOutput:
         if hasattr(output, "add") and self.lost is None and self._is_below_limit():
             self._header[ALLOWED // 4] = 1 << descriptor
             if self._watch is not None:
-                self._watch.rouse(self)
+                self._watch.start_watching(self)
 
     def stop(self) -> None:
         """Flush and stop buffering, because the guest is making another host call."""
@@ -122,7 +124,7 @@ class GatheredOutput:
 
     # --- called by the watch ---
     def show(self, *, last: bool = False) -> bool:
-        """Write output that is unchanged since the last call. Return True if there was any activity.
+        """Flush the buffer if it has not grown since the last call. Return True if there was any activity.
 
         After a call with `last`, the guest buffers nothing until the host accepts another write.
         """

@@ -28,7 +28,7 @@ WORK_TO_PAUSE_RATIO: Final = 20
 """How long a busy loop works between two pauses, as a multiple of the pause."""
 IDLE_CHECK_SECONDS: Final = 0.01
 _BUSY_FRACTION: Final = 0.8
-"""The fraction of CPU time from which a loop counts as busy."""
+"""A loop counts as busy if it uses at least this fraction of a CPU."""
 
 
 class GilYield:
@@ -74,7 +74,7 @@ class GilYield:
         self.handle: TimerHandle | None = None
 
     def begin(self) -> None:
-        """Start monitoring, because a runner has work. Monitoring stops when none has."""
+        """Start monitoring, because a runner has work. Monitoring stops when all runners are idle."""
         if not self._watching:
             self._watching = True
             self._schedule_check(self._busy_check_seconds)

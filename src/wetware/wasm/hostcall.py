@@ -184,4 +184,4 @@ def _valtypes(kinds: list[int]) -> ctypes.Structure:
 
 
 if sys.platform == "win32":  # pragma: no cover - ctypes.CDLL(None) has no meaning there
-    raise ImportError("the engine runs on POSIX systems")
+    raise ImportError("the engine requires a POSIX system, and does not run on Windows")

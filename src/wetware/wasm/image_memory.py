@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 __all__ = ["ESTIMATED_DIRTY_BYTES", "ImageMemories", "MemoryCopy", "MemoryImage"]
 
 ESTIMATED_DIRTY_BYTES: Final = 4 << 20
-"""The part of its image that a process typically dirties; measured at 3 MB with a running event loop."""
+"""The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured."""
 MAX_POOLED_MEMORIES: Final = 12
 EVICTION_THRESHOLD: Final = 8
 MAX_AUXILIARY_BYTES: Final = 1 << 20
@@ -61,15 +61,15 @@ _memcmp.argtypes = (_size, _size, _size)
 _memset: Final = _libc.memset
 _memset.restype, _memset.argtypes = None, (_size, ctypes.c_int, _size)
 _ZEROS_SIZE: Final = 64 * PAGE
-_no_bytes: Final = ctypes.create_string_buffer(_ZEROS_SIZE)
-_ZEROS: Final = ctypes.addressof(_no_bytes)
+_zero_buffer: Final = ctypes.create_string_buffer(_ZEROS_SIZE)
+_ZEROS: Final = ctypes.addressof(_zero_buffer)
 
 _writev: Final = ctypes.CDLL(None).process_vm_writev
 _writev.restype = ctypes.c_ssize_t
 _writev.argtypes = (ctypes.c_int, _size, ctypes.c_ulong, _size, ctypes.c_ulong, ctypes.c_ulong)
 
 
-class _Latest:
+class _LatestSnapshot:
     """The most recent snapshot of one process's memory; initially the image that it started from."""
 
     __slots__ = ("image",)
@@ -78,7 +78,7 @@ class _Latest:
         self.image = image
 
 
-def _changed(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
+def _changed_pages(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
     """Yield the pages among `parts` that differ from an image, or from the zeros after it."""
     for begin, size, address in parts:
         inside = max(0, min(size, image.size - begin))
@@ -113,18 +113,18 @@ class MemoryCopy:
             self._parts.append(part._replace(address=at))
             copies.append((at, part.address, part.size))
             at += part.size
-        for first in range(0, len(copies), _Copies.MAX_COUNT):
-            _copy_all(_Copies(copies[first : first + _Copies.MAX_COUNT]))
+        for first in range(0, len(copies), _CopyBatch.MAX_COUNT):
+            _copy_all(_CopyBatch(copies[first : first + _CopyBatch.MAX_COUNT]))
 
     def image(self) -> MemoryImage:
         """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
-        made = self._before.after(self._size, _changed(self._parts, self._before))
+        made = self._before.after(self._size, _changed_pages(self._parts, self._before))
         self._latest.image = made
         return made
 
 
 class _Memory:
-    """One linear memory: a private mapping of an image, the part grown after it, and space to grow."""
+    """One linear memory: a private mapping of an image, followed by address space into which it can grow."""
 
     __slots__ = (
         "_guard_bytes",
@@ -141,9 +141,9 @@ class _Memory:
     def __init__(self, image: MemoryImage, room: int, guard_bytes: int = 0) -> None:
         self.owner: object = None  # the fiber that uses this memory
         self._guard_bytes = guard_bytes  # the size of the inaccessible region after `room`
-        self._reset_plan = b"", _Copies([]), list[tuple[int, int]]()  # the last `reset`'s plan
+        self._reset_plan = b"", _CopyBatch([]), list[tuple[int, int]]()  # the last `reset`'s plan
         self.image = image
-        self.latest = _Latest(image)
+        self.latest = _LatestSnapshot(image)
         self.room = room
         self.size = image.size
         self.address = reserve(room + guard_bytes)
@@ -176,12 +176,12 @@ class _Memory:
             return False
         written, reached = found
         if written != self._reset_plan[0]:  # usually cached: runs of one program dirty the same pages
-            self._reset_plan = written, *self._copies(written)
+            self._reset_plan = written, *self._reset_operations(written)
         _, copies, grown = self._reset_plan
         _copy_all(copies)
         for begin, size in grown:
             _memset(begin, 0, size)
-        self.size, self.latest = image.size, _Latest(image)
+        self.size, self.latest = image.size, _LatestSnapshot(image)
         if reached < end:  # too many dirty pages for a pooled memory: drop the rest
             if _madvise(reached, end - reached, mmap.MADV_DONTNEED):
                 return False
@@ -195,7 +195,7 @@ class _Memory:
         for begin, end in pages.all(start, start + self.size):
             yield Part(begin - start, end - begin, begin)
 
-    def _copies(self, written: bytes) -> tuple[_Copies, list[tuple[int, int]]]:
+    def _reset_operations(self, written: bytes) -> tuple[_CopyBatch, list[tuple[int, int]]]:
         """Return the copies that restore the image, and the (start, size) of dirty ranges after it."""
         to_image, image_end = self.image.address - self.address, self.address + self.image.size
         copies, grown = [], []
@@ -205,10 +205,10 @@ class _Memory:
             if end > image_end:
                 first = max(begin, image_end)
                 grown.append((first, end - first))
-        return _Copies(copies), grown
+        return _CopyBatch(copies), grown
 
 
-class _Copies:
+class _CopyBatch:
     """A batch of memory copies for `process_vm_writev`, which takes at most `MAX_COUNT` at a time."""
 
     MAX_COUNT = 1024
@@ -223,10 +223,10 @@ class _Copies:
         self.sources = vectors(*(number for _, source, size in copies for number in (source, size)))
 
 
-def _copy_all(copies: _Copies) -> None:
-    """Copy in one system call without the GIL, or one by one if the kernel refuses that."""
+def _copy_all(copies: _CopyBatch) -> None:
+    """Perform a batch of copies in one system call that releases the GIL, or else one at a time."""
     count = len(copies.copies)
-    if count <= _Copies.MAX_COUNT:
+    if count <= _CopyBatch.MAX_COUNT:
         sources, targets = ctypes.addressof(copies.sources), ctypes.addressof(copies.targets)
         if _writev(os.getpid(), sources, count, targets, count, 0) == copies.size:
             return
@@ -234,7 +234,7 @@ def _copy_all(copies: _Copies) -> None:
         _memmove(target, source, size)
 
 
-def _stop_gathering(fiber: Any) -> None:
+def _stop_output_buffering(fiber: Any) -> None:
     """Stop the guest's output buffering before its memory is copied.
 
     Otherwise a process that starts from the copy would buffer output that no host reads.
@@ -278,7 +278,7 @@ class ImageMemories(Memories):
 
     def copy(self, fiber: object) -> MemoryCopy:
         """Copy a fiber's memory while it is between two calls. Raises `OSError`."""
-        _stop_gathering(fiber)
+        _stop_output_buffering(fiber)
         memory = self._memory_of(fiber)
         assert memory is not None
         return MemoryCopy(memory)
@@ -288,11 +288,11 @@ class ImageMemories(Memories):
 
         Returns the memory's size, and the (start, size) of each run of pages. Raises `OSError`.
         """
-        _stop_gathering(fiber)
+        _stop_output_buffering(fiber)
         memory = self._memory_of(fiber)
         assert memory is not None
         runs, at = [], 0
-        for begin, size, address in joined(_changed(memory.written(WRITTEN), memory.latest.image)):
+        for begin, size, address in joined(_changed_pages(memory.written(WRITTEN), memory.latest.image)):
             runs.append((begin, size))
             rest = memoryview((ctypes.c_char * size).from_address(address)).cast("B")
             while rest:
@@ -329,7 +329,7 @@ class ImageMemories(Memories):
 
         Raises `OSError`.
         """
-        _stop_gathering(fiber)
+        _stop_output_buffering(fiber)
         memory = self._memory_of(fiber)
         assert memory is not None
         content = (ctypes.c_char * memory.size).from_address(memory.address)
@@ -342,7 +342,7 @@ class ImageMemories(Memories):
             scratch.unlink(missing_ok=True)
 
     def unchanged(self, fiber: object) -> int:
-        """Return the number of bytes of a fiber's image that are still unmodified."""
+        """Return how many bytes of its image a fiber has not modified."""
         memory = self._memory_of(fiber)
         if memory is None:
             return 0
@@ -378,7 +378,7 @@ class ImageMemories(Memories):
         return None
 
     def _drop_oldest(self) -> None:
-        """Free the oldest pooled memory if there are many, to make space for recently used programs."""
+        """Free the oldest pooled memory if the pool is nearly full."""
         with self._lock:
             many = self._free and len(self._free) + len(self._used) >= EVICTION_THRESHOLD
             oldest = self._free.pop(0) if many else None

@@ -37,13 +37,13 @@ def _identity() -> tuple[int, int] | None:
     return found.st_ino, found.st_mtime_ns
 
 
-_AT_START: Final = _identity()
+_IDENTITY_AT_START: Final = _identity()
 _logged: Final[list[bool]] = []
 
 
 def check_installation() -> None:
     """Raise `ReplacedError` if the installed files have changed since startup."""
-    if _identity() == _AT_START:
+    if _identity() == _IDENTITY_AT_START:
         return
     message = f"wetware was upgraded or removed in {_FILE.parent} while it ran; start this node again"
     if not _logged:
@@ -63,5 +63,5 @@ class _Guard(MetaPathFinder):
 
 
 def guard_imports() -> None:
-    """Check the installation on every later wetware import. Only for processes that are just a node."""
+    """Check the installation on every later wetware import. Use this only in dedicated node processes."""
     sys.meta_path.insert(0, _Guard())

@@ -20,7 +20,7 @@ from wetware.wasm.engine import Engine, Module, wat_to_wasm
 from wetware.wasm.hostcall import HostFunction
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import FILES, LISTING_DATA, ROUTED, modules
-from wetware.wasm.wasi.functions import give_entries, host_functions
+from wetware.wasm.wasi.functions import copy_entries_to_guest, host_functions
 from wetware.wasm.wasi.listing import Listing, Listings
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ class Linkage:
         return out.value
 
     def files_base(self) -> int:
-        """Return a linker with wasmtime's path functions, and our functions for all other names."""
+        """Return a linker with wasmtime's path functions, and wetware's versions of all others."""
         with self._lock:
             if not self._files_base:
                 linker = self._linker()
@@ -93,7 +93,7 @@ class Linkage:
             return self._files_base
 
     def router_base(self) -> int:
-        """Return a linker with wasmtime's functions under the WASI module name, and ours under `ww`."""
+        """Return a linker with wasmtime's functions in the WASI module, and wetware's in `ww`."""
         with self._lock:
             if not self._router_base:
                 linker = self._linker()
@@ -105,7 +105,7 @@ class Linkage:
                     self._for_router.append(function)
                     function.define(linker)
                 listed = HostFunction(
-                    "ww", "listed", abi.SIGNATURES["fd_readdir"], returns=True, attempt=_listed
+                    "ww", "listed", abi.SIGNATURES["fd_readdir"], returns=True, attempt=_finish_readdir
                 )
                 self._for_router.append(listed)
                 listed.define(linker)
@@ -220,7 +220,7 @@ class Routing:
         at = ctypes.addressof(extern)
         exported, into, called = export.encode(), module.encode(), name.encode()
         if not capi.instance_export_get(context, instance, exported, len(exported), at):
-            raise RuntimeError(f"no export {export}")
+            raise RuntimeError(f"the instance has no export named {export}")
         capi.check(capi.linker_define(linker, context, into, len(into), called, len(called), at))
 
     def listed(self, context: int, cookie: int) -> Listing:
@@ -237,8 +237,8 @@ class Routing:
         self._linkage.leave(self._modules)
 
 
-def _listed(fiber: Guest, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
+def _finish_readdir(fiber: Guest, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
     """Complete `fd_readdir` for a directory that the router has just read."""
     routing: Routing = fiber.keep
     routing.listings.keep(fd, routing.listed(fiber.context, cookie))
-    return give_entries(fiber, fd, pointer, length, cookie, used)
+    return copy_entries_to_guest(fiber, fd, pointer, length, cookie, used)

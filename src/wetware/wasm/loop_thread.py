@@ -47,7 +47,7 @@ __all__ = ["AFFINITY_AFTER", "LoopThread"]
 
 AFFINITY_AFTER: Final = 8
 DEBT_FACTOR: Final = 10
-"""The penalty for blocking the loop: the runner time that a program owes, as a multiple of the blockage."""
+"""The penalty for blocking the loop, as a multiple of the time for which it was blocked."""
 
 
 class LoopThread:
@@ -94,7 +94,7 @@ class LoopThread:
     # --- which fibers run here ---
     def take(self, fiber: Fiber) -> bool:
         """Queue a woken fiber here if called on this thread and invariant 2 allows it. Requires the lock."""
-        if get_ident() != self._ident or not self._permits(fiber, polling=0):
+        if get_ident() != self._ident or not self._may_run_here(fiber, polling=0):
             return False
         fiber.state = "ready"
         self._ready.append(fiber)
@@ -103,21 +103,24 @@ class LoopThread:
         return True
 
     def takes_over(self, fiber: Fiber) -> bool:
-        """Return whether a fiber polling for a response should wait for its callbacks, and continue here.
+        """Return whether a fiber that is polling for a response should move to the event loop's thread.
 
         Called by the thread that polls the fiber.
         """
         if get_ident() == self._ident:
             fiber.moving_to_loop = bool(self._pending)
         else:
-            fiber.moving_to_loop = fiber.called_from_runner and self._permits(fiber, polling=1)
+            fiber.moving_to_loop = fiber.called_from_runner and self._may_run_here(fiber, polling=1)
         return fiber.moving_to_loop
 
-    def _permits(self, fiber: Fiber, polling: int) -> bool:
-        """Return whether a fiber may run here (invariant 2), not counting `polling` busy threads."""
+    def _may_run_here(self, fiber: Fiber, polling: int) -> bool:
+        """Return whether a fiber may run on this thread (invariant 2).
+
+        `polling` is the number of busy threads to ignore.
+        """
         if fiber.short_slices < AFFINITY_AFTER or fiber.program.debt > 0 or fiber.has_files:
             return False
-        if fiber.ns_per_answer <= self.thresholds.tiny:
+        if fiber.ns_per_response <= self.thresholds.tiny:
             return True
         others = self._ready or self._polling.count(True) > polling
         # A callback that this fiber itself sent from a runner does not count as other work.
@@ -151,10 +154,10 @@ class LoopThread:
             The number of host responses that the fiber consumed in the slice.
         """
         thresholds, program = self.thresholds, fiber.program
-        answers = fiber.take_answers()
+        answers = fiber.take_response_count()
         # A fiber that never has to wait for responses has long slices, so measure the time per response.
-        fiber.ns_per_answer = spent // max(1, answers)
-        if fiber.ns_per_answer <= thresholds.short:
+        fiber.ns_per_response = spent // max(1, answers)
+        if fiber.ns_per_response <= thresholds.short:
             fiber.short_slices += 1
             if program.debt:
                 program.debt = max(0, program.debt - spent)
@@ -168,7 +171,7 @@ class LoopThread:
         return answers
 
     def runner_has_work(self) -> None:
-        """Note that a fiber was queued for the runners. If this thread queued it, let them get the GIL."""
+        """Note that a runner has work. If called on the loop's thread, start yielding the GIL to runners."""
         if get_ident() == self._ident:
             self._gil_yield.begin()
 
@@ -247,7 +250,7 @@ class LoopThread:
         CURRENT[self._ident] = fiber
         self._polling[-1] = True
         if self._clock.resting:
-            self._clock.rouse()
+            self._clock.resume_ticking()
         fiber.host_ns += time.thread_time_ns() - begun
         return True
 

@@ -51,13 +51,13 @@ MAX_POOLED_MEMORIES: Final = 16
 FULL_CLEAR_BYTES: Final = 64 << 10
 """The size up to which zeroing a whole memory is faster than finding its dirty pages."""
 HEADROOM_BYTES: Final = 16 << 20
-"""The address space reserved after a memory for growth in place; after a move, at least half its size."""
+"""The address space that is reserved after a memory, so that the memory can grow in place."""
 
 _PROBE_BYTES: Final = 1 << 46
-"""The address space for 16,000 memories with full reservations."""
+"""The address space that 16,000 memories with full reservations would need."""
 
 _MINIMUM, _RESERVED, _GUARD = 8, 24, 32
-"""Offsets of the sizes in a request of the engine (`wasmtime_memory_request_t`)."""
+"""The offsets of the size fields in the engine's `wasmtime_memory_request_t`."""
 
 _size = ctypes.c_size_t
 _libc: Final = ctypes.PyDLL(None, use_errno=True)
@@ -83,7 +83,7 @@ class OutOfAddressesError(OSError):
     """The kernel refused to map more pages."""
 
 
-def _failed() -> OutOfAddressesError:
+def _error_from_errno() -> OutOfAddressesError:
     return OutOfAddressesError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
@@ -91,14 +91,14 @@ def map_pages(at: int, size: int, protection: int, flags: int, file: int = -1, o
     """Map pages and return their address. Raises `OutOfAddressesError`."""
     found: int = _mmap(at, size, protection, flags, file, offset)
     if found == _size(-1).value:
-        raise _failed()
+        raise _error_from_errno()
     return found
 
 
 def protect(address: int, size: int, protection: int) -> None:
     """Change the protection of pages. Raises `OutOfAddressesError`."""
     if _mprotect(address, size, protection):
-        raise _failed()
+        raise _error_from_errno()
 
 
 def refusal(why: str) -> int:
@@ -175,7 +175,7 @@ class Memory:
         address = map_pages(0, room + self._guard, PROT_NONE, ANONYMOUS)
         used = self._accessible
         if used and _mremap(self.address, used, used, _MREMAP_FLAGS, address) != address:
-            error = _failed()
+            error = _error_from_errno()
             unmap(address, room + self._guard)
             raise error
         unmap(self.address + used, self.room + self._guard - used)
@@ -213,7 +213,7 @@ class Memories:
     """An engine's memory allocator, which must outlive the engine."""
 
     def __init__(self) -> None:
-        self._made: dict[int, Any] = {}
+        self._live_memories: dict[int, Any] = {}
         self._lock = threading.Lock()
         self._pool: dict[int, list[Memory]] = {}  # zeroed memories, by size
         self._numbers = itertools.count(1)
@@ -287,14 +287,14 @@ class Memories:
                 return refusal("cannot allocate memory: the memory limit is reached")
             memory.owner = owner
             number = next(self._numbers)
-            self._made[number] = memory
+            self._live_memories[number] = memory
             ctypes.memmove(out, struct.pack("Q", number) + self._functions, 32)
         except BaseException as error:  # noqa: BLE001 - invariant 3
             return refusal(f"cannot allocate memory: {error}")
         return 0
 
     def _get(self, number: int, size: int, room: int) -> int:
-        memory = self._made[number]
+        memory = self._live_memories[number]
         _size.from_address(size).value = memory.size
         _size.from_address(room).value = memory.room
         address: int = memory.address
@@ -302,7 +302,7 @@ class Memories:
 
     def _grow(self, number: int, size: int) -> int:
         try:
-            memory = self._made[number]
+            memory = self._live_memories[number]
             owner, more = memory.owner, size - memory.size
             counted = owner is not None and not owner.for_host
             if counted and not owner.take_memory(more):
@@ -319,6 +319,6 @@ class Memories:
         return 0
 
     def _end(self, number: int) -> None:
-        memory = self._made.pop(number)
+        memory = self._live_memories.pop(number)
         memory.owner = None
         self.give_back(memory)

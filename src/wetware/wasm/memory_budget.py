@@ -79,7 +79,7 @@ def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], l
 
 
 def _largest_cap(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:
-    """Binary-search the largest cap in `low..high` whose total is allowed. `low` must be allowed."""
+    """Find the largest cap in `low..high` whose total is at most `allowed`. `low` must qualify."""
     while low < high:
         middle = (low + high + 1) // 2
         if total(middle) <= allowed:

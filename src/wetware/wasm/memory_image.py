@@ -25,13 +25,13 @@ from wetware.wasm.written_pages import PAGE, HeldFile
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
 
-__all__ = ["MAX_MAPPED_RUNS", "MemoryImage", "Part", "Run", "differences", "joined", "laid_over"]
+__all__ = ["MAX_MAPPED_RUNS", "MemoryImage", "Part", "Run", "differences", "joined", "overlay_runs"]
 
 MAX_MAPPED_RUNS: Final = 8
 MAX_OVERLAY_FILES: Final = 32
 """The maximum number of overlay files."""
 MIN_MAPPED_BYTES: Final = 64 * PAGE
-"""The run size from which mapping is faster than copying."""
+"""The minimum size of a run for which mapping is faster than copying."""
 MAX_GAP_BYTES: Final = 4 * PAGE
 """Changed pages that are at most this far apart are merged into one run."""
 _IOV_MAX: Final = 1024
@@ -91,7 +91,7 @@ class Part(NamedTuple):
     address: int
 
 
-def laid_over(below: Iterable[Run], above: list[Run]) -> list[Run]:
+def overlay_runs(below: Iterable[Run], above: list[Run]) -> list[Run]:
     """Return the runs that are visible when `above` overlays `below`. Both must be sorted by offset."""
     seen = list(above)
     first = 0
@@ -150,17 +150,17 @@ class MemoryImage:
         largest = sorted(
             (run for run in self.runs if run.size >= MIN_MAPPED_BYTES), key=lambda run: -run.size
         )
-        self._mapped = largest[:MAX_MAPPED_RUNS]
-        mapped = {run.begin for run in self._mapped}
-        self._copied = [run for run in self.runs if run.begin not in mapped]
-        self.maps = 1 + 2 * len(self._mapped)
+        self._mapped_runs = largest[:MAX_MAPPED_RUNS]
+        mapped = {run.begin for run in self._mapped_runs}
+        self._copied_runs = [run for run in self.runs if run.begin not in mapped]
+        self.maps = 1 + 2 * len(self._mapped_runs)
         self.address = reserve(self.size)
         if not self.runs:
             flags = mmap.MAP_SHARED | _MAP_FIXED
             map_pages(self.address, self._base, mmap.PROT_READ, flags, self.file.descriptor)
             return
         self._map_files(self.address)
-        for run in self._copied:
+        for run in self._copied_runs:
             content = (ctypes.c_char * run.size).from_address(self.address + run.begin)
             if os.preadv(run.file.descriptor, [content], run.offset) != run.size:
                 raise OSError(0, "a file of the memory image is truncated")
@@ -180,7 +180,7 @@ class MemoryImage:
             size: The memory's size in bytes.
             changed: The pages that differ from this image, sorted by offset.
         """
-        return MemoryImage(self.file, laid_over(self._compacted_runs(), _store_in_new_file(changed)), size)
+        return MemoryImage(self.file, overlay_runs(self._compacted_runs(), _store_in_new_file(changed)), size)
 
     def parts(self, files: Collection[HeldFile] | None = None) -> list[Part]:
         """Return the overlay pages: all of them, or those in the given files."""
@@ -198,7 +198,7 @@ class MemoryImage:
         if len(sizes) < MAX_OVERLAY_FILES:
             return self.runs
         small = {file for file, _ in sizes.most_common()[MAX_OVERLAY_FILES // 2 :]}
-        return laid_over(self.runs, _store_in_new_file(self.parts(small)))
+        return overlay_runs(self.runs, _store_in_new_file(self.parts(small)))
 
     def _map_files(self, address: int) -> None:
         """Map the files copy-on-write at an address, omitting the runs that are copied."""
@@ -206,7 +206,7 @@ class MemoryImage:
         map_pages(address, self._base, READ_WRITE, flags, self.file.descriptor)
         if self.size > self._base:
             protect(address + self._base, self.size - self._base, READ_WRITE)
-        for run in self._mapped:
+        for run in self._mapped_runs:
             map_pages(address + run.begin, run.size, READ_WRITE, flags, run.file.descriptor, run.offset)
 
     def map_at(self, address: int) -> None:
@@ -215,8 +215,8 @@ class MemoryImage:
         self.put_changes(address)
 
     def put_changes(self, address: int, since: int = 0) -> None:
-        """Copy the unmapped runs, from offset `since` on, into a mapping of the files."""
-        for run in self._copied:
+        """Copy the runs that are not mapped into the memory at `address`, from offset `since` onwards."""
+        for run in self._copied_runs:
             if run.end > since:
                 _memmove(address + run.begin, self.address + run.begin, run.size)
 

@@ -34,7 +34,7 @@ def maps_for(memories: int) -> int:
     return MAPS_PER_STACK + MAPS_PER_MEMORY * max(1, memories)
 
 
-def _allowed() -> int:
+def _system_map_limit() -> int:
     try:
         found = int(Path("/proc/sys/vm/max_map_count").read_text(encoding="ascii"))
     except (OSError, ValueError):
@@ -63,7 +63,7 @@ class Maps:
             if self.used + count > self.allowed:
                 raise LimitError(
                     f"live processes hold {self.used} of the {self.allowed} memory maps that this system "
-                    f"gives them, and this one needs {count}; end some, or raise vm.max_map_count",
+                    f"allows, and the new process needs {count}; end some, or raise vm.max_map_count",
                     limit="maps",
                     used=self.used + count,
                     allowed=self.allowed,
@@ -75,4 +75,4 @@ class Maps:
             self.used -= count
 
 
-MAPS: Final = Maps(_allowed())
+MAPS: Final = Maps(_system_map_limit())

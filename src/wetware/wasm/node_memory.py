@@ -40,7 +40,7 @@ _RESERVE_DIVISOR: Final = 4
 """A quarter of the memory is left for the host program, its caches and the operating system."""
 
 
-class Counted(Protocol):
+class AccountedProcess(Protocol):
     """A process whose memory is accounted for.
 
     Attributes:
@@ -80,7 +80,7 @@ class NodeMemory:
             wanted = self.committed + count
             if wanted > self.allowed:
                 raise LimitError(
-                    f"live processes hold {format_size(self.committed)} of this node's memory, of "
+                    f"live processes hold {format_size(self.committed)} of this node's memory limit of "
                     f"{format_size(self.allowed)}, and this one needs {format_size(count)}; end some, "
                     "or raise the limit of the node",
                     limit=NODE_MEMORY,
@@ -111,10 +111,10 @@ class NodeMemory:
         with self._lock:
             return spend(budgets, nanoseconds)
 
-    def cover(self, fiber: Counted) -> Limit | None:
-        """Charge a process's growth. Return the limit that it would exceed, which ends the process.
+    def cover(self, fiber: AccountedProcess) -> Limit | None:
+        """Charge a process for its memory growth. If that would exceed a limit, return the limit instead.
 
-        Called by the thread that owns the fiber.
+        The caller must then end the process. Called by the thread that owns the fiber.
         """
         more = fiber.held() - fiber.counted
         if more <= 0:

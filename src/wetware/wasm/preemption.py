@@ -38,8 +38,8 @@ class Timed(Protocol):
     """The timer state of a fiber.
 
     Attributes:
-        armed: The heap entry that wakes the fiber, as (time in ns, number).
-        expires: The heap entry for its deadline, in the same form.
+        armed: The heap entry that wakes the fiber, as (time in ns, entry number).
+        expires: The heap entry for the fiber's deadline, in the same form.
         wanted: The time at which the fiber wants to be woken.
     """
 
@@ -48,11 +48,11 @@ class Timed(Protocol):
     wanted: int
 
 
-_Timed = TypeVar("_Timed", bound=Timed)
-_Entry = tuple[int, int, int, _Timed]  # time (ns), number, kind, fiber
+_FiberT = TypeVar("_FiberT", bound=Timed)
+_Entry = tuple[int, int, int, _FiberT]  # time (ns), number, kind, fiber
 
 
-class Clock(Generic[_Timed]):
+class Clock(Generic[_FiberT]):
     """The timer thread and its heap of timers.
 
     Args:
@@ -66,15 +66,15 @@ class Clock(Generic[_Timed]):
         self,
         running: Callable[[], bool],
         tick: Callable[[], None],
-        wake: Callable[[_Timed], None],
-        expire: Callable[[_Timed], None],
+        wake: Callable[[_FiberT], None],
+        expire: Callable[[_FiberT], None],
     ) -> None:
         self._running = running
         self._tick = tick
         self._actions = (wake, expire)
         self._condition = threading.Condition(threading.Lock())
-        self._heap: list[_Entry[_Timed]] = []
-        self._garbage = 0
+        self._heap: list[_Entry[_FiberT]] = []
+        self._stale_count = 0
         self._numbers = count()
         self._closing = False
         self.resting = False
@@ -93,12 +93,12 @@ class Clock(Generic[_Timed]):
         """Wait until the thread has ended."""
         self._thread.join()
 
-    def rouse(self) -> None:
+    def resume_ticking(self) -> None:
         """Resume ticking, because a thread has started polling."""
         with self._condition:
             self._condition.notify()
 
-    def wake_at(self, fiber: _Timed, deadline: int) -> None:
+    def wake_at(self, fiber: _FiberT, deadline: int) -> None:
         """Wake a fiber at a `time.monotonic_ns` time, or somewhat earlier.
 
         A fiber that is woken early checks the time and sleeps again.
@@ -106,29 +106,29 @@ class Clock(Generic[_Timed]):
         with self._condition:
             fiber.wanted = deadline
             if fiber.armed is not None:
-                # `_due` reschedules an earlier entry. A new entry for every sleep would fill the heap.
+                # `_pop_due_entries` reschedules an earlier entry. An entry per sleep would fill the heap.
                 if fiber.armed[0] <= deadline:
                     return
-                self._garbage += 1
+                self._stale_count += 1
             self._push(deadline, _WAKE, fiber)
 
-    def expire_at(self, fiber: _Timed, deadline: int) -> None:
+    def expire_at(self, fiber: _FiberT, deadline: int) -> None:
         """End a fiber at a `time.monotonic_ns` time."""
         with self._condition:
             self._push(deadline, _EXPIRE, fiber)
 
-    def forget(self, fiber: _Timed) -> None:
+    def forget(self, fiber: _FiberT) -> None:
         """Mark the entries of an ended fiber as stale."""
         if fiber.armed is None and fiber.expires is None:
             return
         with self._condition:
-            self._garbage += (fiber.armed is not None) + (fiber.expires is not None)
+            self._stale_count += (fiber.armed is not None) + (fiber.expires is not None)
             fiber.armed = fiber.expires = None
-            if self._garbage > 64 + len(self._heap) // 2:
+            if self._stale_count > 64 + len(self._heap) // 2:
                 self._sweep()
 
-    def _push(self, deadline: int, kind: int, fiber: _Timed) -> None:
-        if self._garbage > 64 + len(self._heap) // 2:
+    def _push(self, deadline: int, kind: int, fiber: _FiberT) -> None:
+        if self._stale_count > 64 + len(self._heap) // 2:
             self._sweep()
         entry = deadline, next(self._numbers)
         if kind == _WAKE:
@@ -140,23 +140,23 @@ class Clock(Generic[_Timed]):
             self._condition.notify()
 
     @staticmethod
-    def _live(entry: _Entry[_Timed]) -> bool:
+    def _live(entry: _Entry[_FiberT]) -> bool:
         deadline, number, kind, fiber = entry
         return (deadline, number) == (fiber.armed if kind == _WAKE else fiber.expires)
 
     def _sweep(self) -> None:
         self._heap = [entry for entry in self._heap if self._live(entry)]
         heapq.heapify(self._heap)
-        self._garbage = 0
+        self._stale_count = 0
 
-    def _due(self) -> list[tuple[int, _Timed]]:
+    def _pop_due_entries(self) -> list[tuple[int, _FiberT]]:
         now = time.monotonic_ns()
         due = []
         while self._heap and self._heap[0][0] <= now:
             entry = heapq.heappop(self._heap)
             _, _, kind, fiber = entry
             if not self._live(entry):
-                self._garbage = max(0, self._garbage - 1)
+                self._stale_count = max(0, self._stale_count - 1)
             elif kind == _EXPIRE:
                 fiber.expires = None
                 due.append((kind, fiber))
@@ -172,14 +172,14 @@ class Clock(Generic[_Timed]):
         next_tick = time.monotonic() + TICK_SECONDS
         while True:
             with self._condition:
-                due = self._due()
+                due = self._pop_due_entries()
                 if self._closing and not self._running():  # a running fiber still needs ticks to stop
                     return
                 if not due:
                     now = time.monotonic()
                     # Set the flag before checking, so that a thread that starts polling later sees it and
-                    # calls `rouse`. In the other order both could miss each other, and no tick would end that
-                    # slice.
+                    # calls `resume_ticking`. In the other order both could miss each other, and no tick would
+                    # end that slice.
                     self.resting = idle >= MAX_IDLE_TICKS
                     if self.resting and self._running():
                         self.resting = False
@@ -195,7 +195,7 @@ class Clock(Generic[_Timed]):
                         if self._running():
                             idle = 0
                             next_tick = time.monotonic() + TICK_SECONDS
-                    due = self._due()
+                    due = self._pop_due_entries()
             # Outside the lock: `expire` may call `expire_at`, which would deadlock on it.
             for kind, fiber in due:
                 self._actions[kind](fiber)

@@ -42,13 +42,13 @@ BudgetOf = Callable[[int], "MemoryBudget"]
 """A function that computes the budget for a memory limit in bytes, or raises `LimitError`."""
 
 INITIAL_BRIEF_STREAK: Final = 2
-"""The number of consecutive short first slices after which a program may start on the event loop's thread.
+"""How many short first slices in a row a program needs before it may start on the loop's thread.
 
-It doubles each time the program blocks the loop.
+The requirement doubles each time the program blocks the loop.
 """
 MAX_BRIEF_STREAK: Final = 1 << 16
 PENALTY_RESET_FACTOR: Final = 64
-"""The streak of short first slices that resets that penalty, as a multiple of the current requirement."""
+"""The requirement returns to its initial value after a streak of this many times its current value."""
 
 _MAX_CACHED_BUDGETS: Final = 64
 _WRITTEN: Final = WRITTEN.encode()
@@ -166,7 +166,7 @@ class Program:
 
     # --- ownership ---
     def keep(self, *, pinned: bool) -> None:
-        """Record that the loader caches the program. With `pinned`, its bytes are pinned too."""
+        """Record that the loader has cached the program. `pinned` says whether its bytes are pinned."""
         self._kept = True
         self._pinned = pinned
 
@@ -176,7 +176,7 @@ class Program:
         self._unpin_if_unused()
 
     def process_started(self) -> None:
-        """Count a new process. The program's bytes stay pinned in the cache while any is running."""
+        """Count a new process. The program's bytes stay pinned in the cache while it has processes."""
         self._running += 1
         if not self._kept and not self._pinned:
             with contextlib.suppress(NotCachedError):
@@ -195,11 +195,11 @@ class Program:
 
     # --- methods for the scheduler ---
     def observe_first_slice(self, *, brief: bool, spent: bool) -> None:
-        """Record a first slice, which decides whether the next may run on the event loop's thread.
+        """Record the length of a process's first slice, which decides where later processes start.
 
         Args:
-            brief: Whether it was short enough for that.
-            spent: Whether it ended because its time was up.
+            brief: Whether the slice was short enough to run on the event loop's thread.
+            spent: Whether the slice ended because its time was up.
         """
         if brief:
             # A clock tick can cut any slice short, so a preempted slice proves nothing.
@@ -223,7 +223,7 @@ class Program:
         return known
 
     def commitment(self, memory: int) -> tuple[int, int]:
-        """Return the bytes charged at spawn (`node_memory.py`): in total, and for memories alone."""
+        """Return the total bytes charged at spawn (`node_memory.py`), and the part that is for memories."""
         budget = self.budget(memory)
         return budget.memory_at_first + budget.tables_at_most, budget.memory_at_first
 
@@ -242,18 +242,18 @@ class Program:
         """
         return None
 
-    def begin_gathering(self, _fiber: Guest, _instance: int, _scratch: int) -> int:
+    def start_output_buffering(self, _fiber: Guest, _instance: int, _scratch: int) -> int:
         """Enable output buffering, and return the buffer's address, or 0 if that is not possible."""
         return 0
 
-    def end_gathering(self) -> None:
+    def end_output_buffering(self) -> None:
         """Release the memory maps of an ended process's output buffer."""
 
     def interrupt(self, _fiber: Caller, _signal: int) -> Callable[[], None] | None:
         """Return a function that delivers a signal to a running process, or None if that is unsupported."""
         return None
 
-    def maps_of(self, _fiber: Guest) -> int:
+    def memory_map_count_of(self, _fiber: Guest) -> int:
         """Return the maximum number of memory maps that a process needs."""
         return self.maps
 
@@ -262,7 +262,7 @@ class Program:
         return False
 
     def get_ready(self, fiber: Guest) -> None:
-        """Precompile the helper modules that a process needs, which its start would otherwise compile."""
+        """Compile the helper modules that a process needs now, so that starting it compiles nothing."""
 
     def prepare(self, fiber: Guest) -> None:
         """Set up a process's new store with the state that its host calls need. Raises `LocalError`."""
@@ -337,7 +337,7 @@ class CoreProgram(Program):
     def routed(self, fiber: Guest) -> bool:
         return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILES)
 
-    def maps_of(self, fiber: Guest) -> int:
+    def memory_map_count_of(self, fiber: Guest) -> int:
         reads = self.routed(fiber) and "fd_readdir" in self.needs.wasi
         return (
             self.maps + MAPS_PER_MEMORY * reads
@@ -368,7 +368,7 @@ class CoreProgram(Program):
     def guest_instance_ready(self, fiber: Guest, phase: int) -> bool:
         return phase > (0 if fiber.keep is None else 1)
 
-    def begin_gathering(self, fiber: Guest, instance: int, scratch: int) -> int:
+    def start_output_buffering(self, fiber: Guest, instance: int, scratch: int) -> int:
         context = fiber.context
         if not capi.instance_export_get(context, instance, _WRITTEN, len(_WRITTEN), scratch):
             return 0
@@ -379,11 +379,11 @@ class CoreProgram(Program):
         before = ctypes.c_uint64()
         if error := capi.memory_grow(context, scratch + 8, 1, ctypes.addressof(before)):
             capi.take_error(error)
-            self.end_gathering()
+            self.end_output_buffering()
             return 0
         return int(capi.memory_data(context, scratch + 8))
 
-    def end_gathering(self) -> None:
+    def end_output_buffering(self) -> None:
         MAPS.give_back(MAPS_PER_MEMORY)
 
     def refusals(self, fiber: Guest) -> list[tuple[int | None, bytes, str]]:

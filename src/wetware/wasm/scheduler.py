@@ -73,7 +73,7 @@ class Scheduler:
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._tokens: SimpleQueue[bool] = SimpleQueue()  # one per queued fiber
-        self._to_end: deque[Fiber] = deque()
+        self._fibers_to_end: deque[Fiber] = deque()
         self._woken: deque[Fiber] = deque()
         self._preempted: deque[Fiber] = deque()
         self._streak = 0
@@ -129,24 +129,27 @@ class Scheduler:
         return None
 
     def begin_ahead(self, fiber: Fiber) -> None:
-        """Prestart a fiber at the lowest priority. Once it blocks, `start` can continue it."""
+        """Prestart a fiber at the lowest priority. After the fiber blocks, `start` can continue it."""
         with self._lock:
             self._queue(fiber, self._preempted)
 
     # --- called from any thread ---
     def end(self, fiber: Fiber, reason: ExitReason) -> None:
-        """End a fiber at its next yield, or immediately if it is not running. The first reason wins."""
+        """End a fiber at its next yield, or immediately if it is not running.
+
+        If this is called more than once, the first exit reason is kept.
+        """
         with self._lock:
             if fiber.ending is not None or fiber.state == "ended":
                 return
             fiber.ending = reason
             preempt = fiber.state in ("running", "ready")  # end its slice, or the one it waits behind
             if fiber.state in ("waiting", "parked"):
-                self._queue(fiber, self._to_end)
+                self._queue(fiber, self._fibers_to_end)
             elif fiber.state == "ready":
                 # The fiber is already queued, so add a second entry with top priority. The thread that
                 # reaches the old entry finds that the fiber is no longer `ready`, and skips it.
-                self._to_end.append(fiber)
+                self._fibers_to_end.append(fiber)
                 self._tokens.put(True)
         # Advancing the epoch makes running guests yield. Otherwise the kill would wait for the next tick.
         if preempt:
@@ -194,10 +197,10 @@ class Scheduler:
         self.loop_thread.runner_has_work()
 
     def _take(self) -> Fiber | None:
-        """Dequeue the next fiber. Return None if it was already taken through another queue."""
+        """Dequeue the next fiber. Return None if another thread has already taken that fiber."""
         with self._lock:
-            if self._to_end:
-                fiber = self._to_end.popleft()
+            if self._fibers_to_end:
+                fiber = self._fibers_to_end.popleft()
             elif self._woken and (self._streak < MAX_WOKEN_STREAK or not self._preempted):
                 self._streak += 1
                 fiber = self._woken.popleft()
@@ -250,7 +253,7 @@ class Scheduler:
                 polling[index] = False
                 return None
             if self.clock.resting:
-                self.clock.rouse()
+                self.clock.resume_ticking()
             used = fiber.cpu_ns
             try:
                 outcome = fiber.advance()

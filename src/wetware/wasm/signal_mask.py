@@ -68,7 +68,7 @@ class SignalMask:
 
     @staticmethod
     def acquire(user: object) -> SignalMask:
-        """Return the mask for a scheduler on this thread, which uses it until it calls `release`."""
+        """Return the mask for a scheduler on this thread. The scheduler must call `release` when done."""
         if threading.current_thread() is not threading.main_thread():
             return SignalMask()
         _MAIN_THREAD_MASK._users.add(user)  # noqa: SLF001 - of this class
@@ -103,7 +103,7 @@ class SignalMask:
             handler(number, frame)
 
     def release(self, user: object) -> None:
-        """Unregister a user, and restore the original handlers after the last one. Idempotent."""
+        """Unregister a user. The original handlers are restored when no user remains. Idempotent."""
         self._users.discard(user)
         # Only the main thread may set handlers. Wrappers that remain behave like the originals.
         if self._users or threading.current_thread() is not threading.main_thread():
@@ -119,7 +119,7 @@ _MAIN_THREAD_MASK: Final = SignalMask()
 
 
 def check_headroom() -> None:
-    """Raise RecursionError now, before anything has started, rather than in the middle of a slice."""
+    """Raise `RecursionError` if the stack is too deep to run a slice, so that it cannot fail halfway."""
     try:
         sys._getframe(sys.getrecursionlimit() - HEADROOM_FRAMES)  # noqa: SLF001 - the one way to ask without recursing
     except ValueError:

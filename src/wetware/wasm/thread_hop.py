@@ -74,7 +74,7 @@ def hop_of(samples: Iterable[int]) -> int:
 
 
 def measured_hops(now: Callable[[], int] = time.monotonic_ns) -> list[int]:
-    """Time several round trips to another thread, and return half of each in nanoseconds."""
+    """Time several round trips to another thread, and return the one-way times in nanoseconds."""
     there: SimpleQueue[bool] = SimpleQueue()
     back: SimpleQueue[bool] = SimpleQueue()
 

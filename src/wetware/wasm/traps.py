@@ -45,7 +45,7 @@ _NATIVE_MODULE: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 
 
 def trap_reason(trap: int, error: int) -> Trapped:
-    """Return the exit reason for a trap, or else for an error, and free it."""
+    """Convert a wasmtime trap, or else a wasmtime error, to an exit reason. The object is freed."""
     if trap:
         code, text = capi.take_trap(trap)
         if code is not None and code in _TRAPS:

@@ -65,11 +65,10 @@ class WrittenPages:
         return self._map
 
     def find(self, start: int, end: int) -> tuple[bytes, int] | None:
-        """Return the dirty ranges, for `regions`, and where the scan stopped.
+        """Scan an address range for dirty pages.
 
-        None if scanning is unsupported.
-
-        The scan stops early once it has found more than `MAX_RESIDENT_BYTES`.
+        Returns the dirty ranges (see `regions`) and the address at which the scan stopped, or None if
+        scanning is unsupported. The scan stops early once it has found more than `MAX_RESIDENT_BYTES`.
         """
         with self._lock:
             try:

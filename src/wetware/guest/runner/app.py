@@ -160,7 +160,7 @@ _HERE_IN_TRACEBACKS = _collect.__code__.co_filename
 _INTERRUPTED_EXIT_CODE = 130
 """The conventional exit code after a `KeyboardInterrupt`."""
 _PRECOMPILE_THRESHOLD_BYTES = 64 << 10
-"""The source size from which a program asks the host for compiled code. This much compiles in 0.1 s."""
+"""Programs with at least this much source use precompiled code. This size compiles in 0.1 s."""
 
 loop.install()
 watch_warnings()
@@ -289,7 +289,7 @@ os._exit = _exit_immediately  # type: ignore[assignment]
 
 _SNIPPET_RUNNER_NAMES = ("wetware.guest.snippets", "main")
 """The `co_names` that identify the snippet runner's main program."""
-_loaded: list[_ProgramImporter] = []
+_loaded_programs: list[_ProgramImporter] = []
 """The loaded program. It is global because each call of an export creates a new `WitWorld`."""
 
 
@@ -324,7 +324,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             ):  # errors and warnings are reported when the program runs
                 warnings.simplefilter("error")
                 loader.main_code = loader.get_code("__main__")
-        _loaded.append(loader)
+        _loaded_programs.append(loader)
         if loader.main_code is not None and loader.main_code.co_names == _SNIPPET_RUNNER_NAMES:
             wetware.guest.snippets.begin()
         if imports:
@@ -341,7 +341,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
 
         Returns None if it is a persistent interpreter that is now idle.
         """
-        if not _loaded:
+        if not _loaded_programs:
             return 1, True
         _seed()
         preload.refresh()
@@ -352,7 +352,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         # A web application must not run its `if __name__ == "__main__"` block. `multiprocessing` uses the
         # same module name for that purpose.
         module = ModuleType("__mp_main__" if serve else "__main__")
-        loader = _loaded[0]
+        loader = _loaded_programs[0]
         module.__file__ = loader._display_path(loader.main)  # noqa: SLF001 - its own file
         module.__loader__ = loader
         sys.modules["__main__"] = sys.modules[module.__name__] = module
@@ -394,7 +394,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
         code, out_of_memory = 1, isinstance(error, MemoryError)
         if isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
-        report(error, _loaded[0].files, _HERE_IN_TRACEBACKS)
+        report(error, _loaded_programs[0].files, _HERE_IN_TRACEBACKS)
     del work
     end_program()
     if not flush_output():
@@ -451,7 +451,7 @@ def _freeze_heap() -> None:
 
 
 class _BuildEndHook(list[str]):
-    """A `sys.argv` that calls `_finish_building` when the builder clears it, which it does last."""
+    """A `sys.argv` that calls `_finish_building` when it is cleared, which is the builder's last step."""
 
     def __delitem__(self, index: typing.SupportsIndex | slice) -> None:
         super().__delitem__(index)

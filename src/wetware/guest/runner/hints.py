@@ -36,7 +36,7 @@ _PROCESS_CALLS = re.compile(
     r"module 'os' has no attribute '(system|fork|forkpty|popen|exec\w*|spawn\w*|posix_spawn\w*|kill)'"
 )
 _NO_THREAD = "can't start new thread"
-_NULL = re.compile(r"^the capability (\w+) is null")
+_NULL_CAPABILITY = re.compile(r"^the capability (\w+) is null")
 _PROMISE = re.compile(r"'\w+_Promise' object|'coroutine' object")
 _NOT_GRANTED = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
 _NO_TEMPORARY = "No usable temporary directory"
@@ -44,7 +44,7 @@ _NO_DATABASE = re.compile("^(unable to open database file|attempt to write a rea
 
 
 _reader = ["shell", ""]
-"""The audience of this process's hints, and whether the process has no standard input."""
+"""The audience of this process's hints, and a flag that is set if it has no standard input."""
 
 # The hints, by audience: a shell user of `ww run` or `ww cluster run`, Python code that starts a program or a
 # snippet, or an agent. A missing entry means no hint, except that "cluster" falls back to "shell".
@@ -98,7 +98,7 @@ _INPUT: _HintByAudience = {
     "snippet": 'there is no more input: stdin="…" gives it to the snippet',
     "agent": "there is no more input: the argument `stdin` gives it to the snippet",
 }
-_TEMPORARY: _HintByAudience = {
+_TEMP_DIR_HINTS: _HintByAudience = {
     "shell": "a guest has no temporary directory of its own: give it one with --dir HOST:/tmp:rw",
     "cluster": "a guest has no temporary directory of its own: give it one with --volume VOLUME:/tmp:rw",
     "python": "a guest has no temporary directory of its own: give it one with "
@@ -112,7 +112,7 @@ _NO_FILE: _HintByAudience = {
     "agent": "a snippet has only the files that it is given: the argument `files` has texts by name, and "
     "`ww mcp --dir HOST:GUEST` grants a directory",
 }
-_READ_ONLY: _HintByAudience = {
+_READ_ONLY_HINTS: _HintByAudience = {
     "shell": "a granted directory is read-only unless it is given with :rw (--dir HOST:GUEST:rw), and no "
     "path leads out of it",
     "cluster": "an uploaded directory is read-only: --volume VOLUME:GUEST:rw gives one to write to",
@@ -124,13 +124,13 @@ _READ_ONLY: _HintByAudience = {
     "agent": "a granted directory is read-only unless `ww mcp --dir HOST:GUEST:rw` grants it, and no path "
     "leads out of it",
 }
-_NOT_WRITABLE: _HintByAudience = {
+_NOT_WRITABLE_HINTS: _HintByAudience = {
     "shell": "a program can write only to granted directories and a temporary /tmp: --dir HOST:/data:rw "
     "gives it one",
     "python": "a program can write only to granted directories and a temporary /tmp: "
     'dirs=[Dir("HOST", "/data", writable=True)] gives it one',
 }
-"""For writes outside any writable directory."""
+"""The hints for a write outside any writable directory."""
 _OWN_FILE: _HintByAudience = {
     "shell": "a program's own files cannot be changed: --dir HOST:/data:rw gives it a directory to write to",
     "cluster": "a program's own files cannot be changed: --volume VOLUME:/data:rw gives it one that can",
@@ -185,7 +185,7 @@ _PACKAGES = {
     "yaml": "pyyaml",
 }
 """The distribution names of modules whose import name differs."""
-_NATIVE = {
+_NATIVE_PACKAGES = {
     *("cryptography", "duckdb", "grpc", "lxml", "matplotlib", "numba", "opencv-python", "orjson"),
     *("pillow", "polars", "psycopg2", "pyarrow", "regex", "scikit-image", "scikit-learn", "scipy"),
     *("shapely", "tensorflow", "torch"),
@@ -198,13 +198,13 @@ _NEEDS_NATIVE = {
     "python-docx": "lxml",
     "seaborn": "matplotlib",
 }
-"""Packages that cannot be installed without one of `_NATIVE`."""
-_REMOVED = {
+"""Packages that cannot be installed without one of `_NATIVE_PACKAGES`."""
+_REMOVED_STDLIB_MODULES = {
     *("aifc", "asynchat", "asyncore", "audioop", "cgi", "cgitb", "chunk", "crypt", "distutils", "imghdr"),
     *("imp", "lib2to3", "mailcap", "msilib", "nis", "nntplib", "ossaudiodev", "pipes", "smtpd", "sndhdr"),
     *("spwd", "sunau", "telnetlib", "uu", "xdrlib"),
 }
-"""Former standard modules. A package of the same name in the index is unrelated code."""
+"""Modules that were removed from the standard library. Index packages with these names are unrelated."""
 _TOO_LARGE = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
@@ -288,16 +288,16 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
         return "only wetware.guest is available in a sandbox; the rest of wetware runs on the host"
     if top in sys.stdlib_module_names:
         return f"{top} is not available in a guest: it needs an operating system or native code"
-    if top in _REMOVED:
+    if top in _REMOVED_STDLIB_MODULES:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
     return _missing_package(top, _PACKAGES.get(top, top), files)
 
 
 def _missing_package(module: str, package: str, files: Collection[str]) -> str:
     audience = _audience(files)
-    if (needed := _NEEDS_NATIVE.get(package)) in _NATIVE:
+    if (needed := _NEEDS_NATIVE.get(package)) in _NATIVE_PACKAGES:
         return f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
-    if package in _NATIVE:
+    if package in _NATIVE_PACKAGES:
         way = {
             "agent": "is not available here",
             "snippet": f'runs here only from a wheel for WASI: packages=["{package}", Path("WHEELS")]',
@@ -395,14 +395,14 @@ def _input(error: BaseException, files: Collection[str]) -> str | None:
 # --- files ---
 def _database(error: BaseException, files: Collection[str]) -> str | None:
     """Explain an SQLite error (also from `dbm` and `shelve`), which does not name the file."""
-    return _for_audience(_NOT_WRITABLE, files) if _NO_DATABASE.search(str(error)) else None
+    return _for_audience(_NOT_WRITABLE_HINTS, files) if _NO_DATABASE.search(str(error)) else None
 
 
 def _no_file(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError):
         return None
     if _NO_TEMPORARY in str(error):
-        return _for_audience(_TEMPORARY, files)
+        return _for_audience(_TEMP_DIR_HINTS, files)
     name = error.filename
     if isinstance(name, bytes):
         name = name.decode(errors="replace")
@@ -424,9 +424,9 @@ def _no_file(error: BaseException, files: Collection[str]) -> str | None:
         )
     if error.errno == errno.EROFS:
         exists = os.path.exists(name)  # noqa: PTH110 - avoids importing pathlib
-        return _for_audience(_OWN_FILE if exists else _NOT_WRITABLE, files)
+        return _for_audience(_OWN_FILE if exists else _NOT_WRITABLE_HINTS, files)
     if isinstance(error, PermissionError):
-        return _for_audience(_READ_ONLY, files)
+        return _for_audience(_READ_ONLY_HINTS, files)
     return None
 
 
@@ -435,7 +435,7 @@ def _null_capability(error: BaseException, files: Collection[str]) -> str | None
     if not isinstance(error, LocalError):
         return None
     named = type(error).__name__ == _NOT_GRANTED
-    found = _NULL.search(str(error))
+    found = _NULL_CAPABILITY.search(str(error))
     if not named and found is None:
         return None
     message = found[1].lower() if found is not None else str(error)

@@ -26,8 +26,8 @@ _TRANSIENT_TYPES: Final = frozenset(
 _MARK: Final = b"wetware's lasting ", b"objects\n"
 """The marker at the start of the list. It is split in two so that the host finds no other copy."""
 
-_lasting: Final[list[object]] = []
-_note: Final[list[bytes]] = []
+_permanent_objects: Final[list[object]] = []
+_encoded_lists: Final[list[bytes]] = []
 
 
 def note() -> None:
@@ -46,9 +46,9 @@ def note() -> None:
     instructions = array("I")
     for code in codes:
         instructions.extend(_mortal_loads(code))
-    _lasting.extend(found.values())
+    _permanent_objects.extend(found.values())
     numbers = array("I", (len(found), len(instructions), _LOAD, _LOAD_IMMORTAL))
-    _note.append(b"".join((*_MARK, numbers, array("I", found), instructions)))
+    _encoded_lists.append(b"".join((*_MARK, numbers, array("I", found), instructions)))
 
 
 _opcodes: Final[Any] = opcode  # specialised opcodes have only private names
@@ -57,7 +57,7 @@ _LOAD_IMMORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_IMMORTAL"] 
 
 
 def _widths() -> dict[int, int]:
-    """Return the size in bytes of each instruction that has an inline cache, by opcode. Others take 2."""
+    """Return the size in bytes of each instruction with an inline cache, by opcode. Others have 2 bytes."""
     caches = _opcodes._inline_cache_entries  # noqa: SLF001 - as above
     found = {opcode.opmap[name]: 2 + 2 * count for name, count in caches.items()}
     for name, special in _opcodes._specializations.items():  # noqa: SLF001 - as above

@@ -15,17 +15,17 @@ if TYPE_CHECKING:
 
 __all__ = ["raise_failures"]
 
-_FAIL: Final = (
+_ROUTINES_PROPAGATING_NAN: Final = (
     *("solve", "solve1", "inv", "cholesky_lo", "cholesky_up"),
     *("eig", "eigvals", "eigh_lo", "eigh_up", "eigvalsh_lo", "eigvalsh_up"),
 )
-"""Routines that propagate a NaN in the input without an error."""
-_ALWAYS_FAIL: Final = ("svd", "svd_s", "svd_f", "lstsq")
-"""Routines that also fail if the input is not finite."""
+"""Routines for which a NaN in the result means failure only if the input was finite."""
+_ROUTINES_REJECTING_NAN: Final = ("svd", "svd_s", "svd_f", "lstsq")
+"""Routines for which a NaN in the result always means failure."""
 _INVALID: Final = 8
 
 
-def _checked(routine: Any, *arrays: Any, always: bool, **options: Any) -> Any:
+def _call_and_check(routine: Any, *arrays: Any, always: bool, **options: Any) -> Any:
     numpy: Any = sys.modules["numpy"]
     result = routine(*arrays, **options)
     last = result[-1] if isinstance(result, tuple) else result
@@ -42,7 +42,11 @@ def raise_failures(module: ModuleType) -> None:
     native = vars(module)["_umath_linalg"]
     checked = type(native)(native.__name__)
     vars(checked).update(vars(native))
-    for name in (*_FAIL, *_ALWAYS_FAIL):
+    for name in (*_ROUTINES_PROPAGATING_NAN, *_ROUTINES_REJECTING_NAN):
         if hasattr(native, name):
-            setattr(checked, name, partial(_checked, getattr(native, name), always=name in _ALWAYS_FAIL))
+            setattr(
+                checked,
+                name,
+                partial(_call_and_check, getattr(native, name), always=name in _ROUTINES_REJECTING_NAN),
+            )
     vars(module)["_umath_linalg"] = checked

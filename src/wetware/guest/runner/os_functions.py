@@ -28,8 +28,8 @@ def _duplicate(fd: int, /) -> int:
     return new
 
 
-def _user() -> int:
-    """Return the id of the user and of the group that own all files of a program."""
+def _root_id() -> int:
+    """Return 0, the user id and group id that own all of a program's files."""
     return 0
 
 
@@ -44,7 +44,7 @@ def _umask(mask: int, /) -> int:
 
 
 def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
-    """`os.statvfs`: report the space of a granted directory's disk, or of the files in memory."""
+    """Emulate `os.statvfs` for a granted directory's disk, or for the in-memory files."""
     sizes = host.disk_space(os.path.realpath(os.fsdecode(path), strict=True))
     if sizes is None:
         raise OSError(errno.ENOTSUP, "the size of this directory's disk is not available", path)
@@ -53,7 +53,7 @@ def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
 
 
 def _default_user(module: Any) -> None:
-    """Give `getpass.getuser` a name for user 0: there is no password database to look it up in."""
+    """Make `getpass.getuser` fall back to "root", because a guest has no password database."""
     from_environment = module.getuser
 
     def getuser() -> str:
@@ -73,7 +73,7 @@ def install() -> None:
     """Add the functions to `os`."""
     system: Any = os
     system.dup = _duplicate
-    system.getuid = system.geteuid = system.getgid = system.getegid = _user
+    system.getuid = system.geteuid = system.getgid = system.getegid = _root_id
     system.statvfs = _statvfs
     if "shutil" in sys.modules:  # it defines `disk_usage` only if it finds `os.statvfs` at its import
         importlib.reload(sys.modules["shutil"])

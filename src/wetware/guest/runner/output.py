@@ -48,7 +48,7 @@ class _Output(io.FileIO):
         return size
 
 
-_opened: Final[dict[str, io.TextIOWrapper]] = {}
+_opened_streams: Final[dict[str, io.TextIOWrapper]] = {}
 
 
 def open_output() -> None:
@@ -57,10 +57,10 @@ def open_output() -> None:
     The builder leaves an unbuffered stdout, which would lose data on a partial write.
     """
     for number, name, errors in ((1, "stdout", "surrogateescape"), (2, "stderr", "backslashreplace")):
-        before = _opened.get(name)
+        before = _opened_streams.get(name)
         if before is not None and not _is_closed(before):
             continue
-        _opened[name] = stream = io.TextIOWrapper(
+        _opened_streams[name] = stream = io.TextIOWrapper(
             io.BufferedWriter(_Output(number, "w", closefd=False)),
             encoding="utf-8",
             errors=errors,
@@ -76,7 +76,7 @@ def flush_output() -> bool:
 
     As at the exit of standard Python, they may be None or closed.
     """
-    for stream in _opened.values():  # the program may have replaced `sys.stdout`
+    for stream in _opened_streams.values():  # the program may have replaced `sys.stdout`
         with contextlib.suppress(Exception):
             stream.flush()
     done = True

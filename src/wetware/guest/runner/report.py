@@ -25,7 +25,7 @@ _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = "guest/interruption.py", "guest/moving.py"
 """Modules of wetware that raise errors on behalf of a snippet."""
 _RESERVE_BYTES = 2 << 20
-"""The size of the memory reserve. CPython allocates half of this at once as an arena for small objects."""
+"""The size of the memory reserve. CPython needs half of it for one arena of small objects."""
 
 _reserve = [bytes(_RESERVE_BYTES)]
 

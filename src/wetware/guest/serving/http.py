@@ -200,7 +200,7 @@ class HttpExchange:
         self._wake_receiver()
 
     def fail(self) -> None:
-        """Report to the host if the application returned without completing its response."""
+        """Report a failure to the host if the application returned without completing its response."""
         if not self.ended:
             if not self._gone:
                 self._stream.say(FAILED, self._number)

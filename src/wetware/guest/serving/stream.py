@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 __all__ = ["Exchange", "RequestStream"]
 
 MAX_BATCH_BYTES: Final = 256 * 1024
-"""The batch size at which no further record is added to one host call."""
+"""The size at which a batch of records for one host call is considered full."""
 _READ: Final = HEADER.pack(0, READ, 0)
 
 
@@ -155,7 +155,7 @@ class RequestStream:
 
 
 class Window:
-    """A flow control window: the body bytes that may be sent before the host acknowledges them.
+    """A flow control window, which limits the body bytes that the host has not acknowledged.
 
     Args:
         size: The initial credit in bytes.
@@ -168,7 +168,7 @@ class Window:
         self._has_credit: asyncio.Future[None] | None = None
 
     async def take(self, count: int) -> None:
-        """Wait until there is any credit, and then use `count` bytes of it, which may overdraw it."""
+        """Wait until the credit is positive, then subtract `count` bytes. The credit may become negative."""
         while self._credit <= 0:
             if self._has_credit is None:
                 self._has_credit = asyncio.get_running_loop().create_future()

@@ -31,8 +31,8 @@ __all__ = ["SocketExchange"]
 FRAGMENT_CHARACTERS: Final = PIECE // 4
 MAX_REASON_BYTES: Final = 123
 """The maximum size of a close reason, which is truncated at a character boundary."""
-_ABNORMAL: Final = 1006
-_FAILED: Final = 1011
+_ABNORMAL_CLOSURE_CODE: Final = 1006
+_INTERNAL_ERROR_CODE: Final = 1011
 
 
 class SocketExchange:
@@ -63,7 +63,7 @@ class SocketExchange:
         self._changed: asyncio.Future[None] | None = None
         self._accepted = False
         self._closed = False
-        self._code = _ABNORMAL
+        self._code = _ABNORMAL_CLOSURE_CODE
         self._reason = ""
         self._window = Window(WINDOW)
         self._send_lock = asyncio.Lock()
@@ -74,7 +74,7 @@ class SocketExchange:
         self._waiting.append({"type": "websocket.receive", kind: message})
         self._wake_receiver()
 
-    def gone(self, code: int = _ABNORMAL, reason: str = "") -> None:
+    def gone(self, code: int = _ABNORMAL_CLOSURE_CODE, reason: str = "") -> None:
         self._code, self._reason = code, reason
         self._close()
         self._window.give(1 << 62)
@@ -156,5 +156,5 @@ class SocketExchange:
     def fail(self) -> None:
         """Close the WebSocket if the application returned without doing so."""
         if not self._closed:
-            self._stream.say(CLOSE, self._number, LENGTH.pack(_FAILED if self._accepted else 0))
+            self._stream.say(CLOSE, self._number, LENGTH.pack(_INTERNAL_ERROR_CODE if self._accepted else 0))
             self._close()

@@ -42,7 +42,7 @@ _FOLDER: Final = "sessions"
 _MAX_NAME_LENGTH: Final = 200
 _NEXT_SWEEP_FILE: Final = "sessions.sweep"
 _SWEEP_INTERVAL_SECONDS: Final = 3600.0
-"""The maximum time between sweeps: earlier versions save sessions without scheduling one."""
+"""The maximum time between sweeps. Older versions save sessions without scheduling a sweep."""
 
 
 class NoSessionError(LocalError):
@@ -187,7 +187,7 @@ class KeptSessions:
             self._remove_expired()
 
     def _next_sweep(self) -> float:
-        """Return the time before which no session expires; 0 if it is unknown."""
+        """Return the earliest time at which a session may expire, or 0 if that is unknown."""
         try:
             return float((self._store.root / _NEXT_SWEEP_FILE).read_bytes())
         except (OSError, ValueError):
@@ -197,7 +197,7 @@ class KeptSessions:
         write_private(self._store.root / _NEXT_SWEEP_FILE, str(moment).encode(), replace=True)
 
     def _remove_expired(self) -> None:
-        """Remove the expired sessions of all accounts, if one may have expired."""
+        """Remove the expired sessions of all accounts, if a sweep is due."""
         if time.time() < self._next_sweep():
             return
         earliest = time.time() + _SWEEP_INTERVAL_SECONDS
@@ -214,7 +214,7 @@ class KeptSessions:
         self._schedule_sweep(earliest)
 
     def remove(self, name: str) -> BlobCid | None:
-        """Remove a name. If it was the session's last, remove the session too and return its CID.
+        """Remove a name. If the session has no other name, remove the session too and return its CID.
 
         Raises `NoSessionError` if the name does not exist.
         """

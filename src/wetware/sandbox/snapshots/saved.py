@@ -44,7 +44,7 @@ class SavedSession:
         return str(self.cid)
 
     def narrowed(self, given: Limits | Mapping[str, Any] | None) -> Limits:
-        """Return the limits for a resumed session. Raises `LocalError` if `given` raises any of them."""
+        """Return the limits for a resumed session. Raises `LocalError` if `given` exceeds a saved limit."""
         if given is None:
             return self.limits
         limits = Limits.of(given)

@@ -34,14 +34,14 @@ class Neighbours(Protocol):
     """The other nodes of a cluster."""
 
     def others(self) -> Sequence[str]:
-        """Return their peer ids."""
+        """Return the peer ids of the other nodes."""
 
     async def member(self, peer: str) -> Member:
         """Return a peer's storage interface. Raises `WetwareError` if the peer is unreachable."""
 
 
 class SessionCopies:
-    """This node's role in replicating the saved sessions of a cluster.
+    """Replicates saved sessions between this node and the rest of the cluster.
 
     Args:
         blobs: The node's blob service.

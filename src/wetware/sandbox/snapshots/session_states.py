@@ -34,7 +34,10 @@ class SessionStates:
         self._store = store
 
     async def at_rest(self, process: Any) -> State_Server:
-        """Return the state that a process will have when next idle. Its spawner then requests that."""
+        """Return a `State` capability for the snapshot that is taken when the process is next idle.
+
+        The process's spawner must then ask the interpreter to prepare for the snapshot.
+        """
         ready = asyncio.Event()
 
         async def take() -> SavedSession:

@@ -35,7 +35,7 @@ from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.store import NoBlobError
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.linux import memfd_create
-from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, laid_over
+from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, overlay_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, take_at_rest
 from wetware.wasm.python.session_format import Description, InvalidSessionError
@@ -48,25 +48,25 @@ if TYPE_CHECKING:
     from wetware.sandbox.snapshots.session_copies import SessionCopies
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.server import NodeBlobs
-    from wetware.wasm.isolation.rested import RestedGuest
+    from wetware.wasm.isolation.rested import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.program import Program
     from wetware.wasm.python.program import PythonProgram
-    from wetware.wasm.python.resumed import RestedProcess
+    from wetware.wasm.python.resumed import IdleProcessCapture
 
-__all__ = ["SessionBlob", "SessionHere", "SessionStore"]
+__all__ = ["LoadedSession", "SessionBlob", "SessionStore"]
 
 _NAME: Final = "session"
 MAX_VERIFIED_FILES: Final = 10_000
 """The maximum number of files whose verification result is cached."""
 MAX_GROWTH_OVER_LIMIT_BYTES: Final = 4 << 20
-"""How much the state of a function may grow in one turn while its account is over its blob limit."""
+"""How much a function's state may grow in one turn while its account is over its blob quota."""
 QUIESCE_TIMEOUT_SECONDS: Final = 15.0
 """How long an interpreter may take to become idle for a snapshot."""
 
 
-class SessionHere(SavedSession):
+class LoadedSession(SavedSession):
     """A saved session whose state is loaded in this process.
 
     Attributes:
@@ -126,13 +126,13 @@ class SessionStore:
     # --- saving
     async def rest(
         self, process: Any, request_rest: Coroutine[Any, Any, None]
-    ) -> RestedProcess | RestedGuest:
+    ) -> IdleProcessCapture | WorkerSnapshot:
         """See `Sessions.rest`."""
         guest: Any = process.fiber
         loop = asyncio.get_running_loop()
-        taken: asyncio.Future[RestedProcess | RestedGuest] = loop.create_future()
+        taken: asyncio.Future[IdleProcessCapture | WorkerSnapshot] = loop.create_future()
 
-        def deliver(found: RestedProcess | RestedGuest | Exception) -> None:
+        def deliver(found: IdleProcessCapture | WorkerSnapshot | Exception) -> None:
             if not taken.done():
                 taken.set_exception(found) if isinstance(found, Exception) else taken.set_result(found)
 
@@ -153,13 +153,13 @@ class SessionStore:
             raise BrokenError("cannot save the interpreter: it did not become idle in time")
         return taken.result()
 
-    async def taken(self, rested: RestedProcess | RestedGuest, limits: Limits) -> SessionHere:
+    async def taken(self, rested: IdleProcessCapture | WorkerSnapshot, limits: Limits) -> LoadedSession:
         """See `Sessions.taken`."""
-        return SessionHere(await asyncio.to_thread(rested.state), limits)
+        return LoadedSession(await asyncio.to_thread(rested.state), limits)
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0
-    ) -> SessionHere:
+    ) -> LoadedSession:
         """See `Sessions.keep`."""
         kept = await self.kept()
         saved = await self._put(saved, partial(kept.put, name=name, expires=expires))
@@ -201,17 +201,17 @@ class SessionStore:
 
     async def _put(
         self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
-    ) -> SessionHere:
+    ) -> LoadedSession:
         """Add a session's blob to the node's blob store, and pin it.
 
         `shares` is the account with whose sessions it may share pages.
         """
-        assert isinstance(saved, SessionHere)  # it was captured on this node
+        assert isinstance(saved, LoadedSession)  # it was captured on this node
         if saved.blob is None:
             state = saved.state
             source = state.source or _memory_file(self._loader.source_of(state.program))
             blob = await asyncio.to_thread(self._make_blob, state, saved.limits, source, shares)
-            saved = SessionHere(state, saved.limits, blob)
+            saved = LoadedSession(state, saved.limits, blob)
         assert saved.blob is not None
         content = BlobSource(hook_of(LocalSource(saved.blob.content)))
         await (await self._blobs.opened()).fetch(saved.cid, content, pin=pin, private=True)
@@ -262,7 +262,7 @@ class SessionStore:
         return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
 
     def _runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
-        """Return the pages that reproduce `image` when laid over the interpreter's base image."""
+        """Return the page runs that turn the interpreter's base image into `image`."""
         if image.file is interpreter.file:
             return image.runs
         below = self._imported.get(image.file)
@@ -272,7 +272,7 @@ class SessionStore:
             parts = [Part(begin, size, base.address + begin) for begin, size in changed if size]
             below = interpreter.after(base.size, parts).runs
             self._imported[image.file] = below
-        return laid_over(below, image.runs)
+        return overlay_runs(below, image.runs)
 
     def _hash(self, file: HeldFile) -> LocalBlob:
         found = self._hashed.get(file)
@@ -289,7 +289,7 @@ class SessionStore:
 
     async def program(self, saved: SavedSession, limits: Limits) -> Program:
         """See `Sessions.program`."""
-        if not isinstance(saved, SessionHere):
+        if not isinstance(saved, LoadedSession):
             saved = await self.open(saved.cid)
         elif not self._loader.owns(saved.state.program):  # it belongs to another node in this process
             await self.keep(saved)
@@ -305,7 +305,7 @@ class SessionStore:
             )
         return program
 
-    async def open(self, cid: BlobCid) -> SessionHere:
+    async def open(self, cid: BlobCid) -> LoadedSession:
         """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""
         if self._account and not await self._copies().belongs(cid, self._account):
             raise NoBlobError(f"no saved session of this account is called {cid}")
@@ -318,7 +318,7 @@ class SessionStore:
         runner = await self._loader.interpreters.sent(name, *(file for _, file in interpreter))
         program: Any = await self._loader.load_in(runner, files.content(layout.PROGRAM))
         state, limits = await asyncio.to_thread(_state_of, files, program)
-        return SessionHere(state, limits, cid=cid)
+        return LoadedSession(state, limits, cid=cid)
 
     def _verify(self, files: Iterable[tuple[Entry, HeldFile]]) -> None:
         """Raise `InvalidSessionError` if a file does not match the hashes in the blob's manifest."""

@@ -1,8 +1,8 @@
-"""Encodes bytes as text, which the engine copies in one piece, in a form that is fast on both sides.
+"""Encodes bytes as text, because the engine can copy a string in a single operation.
 
 A UTF-8 string crosses the component boundary as a single copy. So pure ASCII bytes are sent unchanged, and
-anything else as hexadecimal digits; a final character says which (`PLAIN`, `DIGITS`). Latin-1 would be
-shorter, but Python and the engine would process it character by character.
+anything else as hexadecimal digits; a final character identifies the encoding (`PLAIN`, `DIGITS`). Latin-1
+would be shorter, but Python and the engine would process it character by character.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def bytes_of(text: bytes) -> bytes:
     try:
         return a2b_hex(text[:-1]) if text.endswith(DIGITS) else text[:-1]
     except Error:
-        raise ValueError("no text for bytes") from None
+        raise ValueError("the encoded bytes are not valid hexadecimal digits") from None
 
 
 def byte_count(text: bytes) -> int:

@@ -1,14 +1,14 @@
-"""Merges the core modules that a component links together into one, using `loading/merging.py`.
+"""Merges a component's linked core modules into a single module, using `loading/merging.py`.
 
-A component linked from shared libraries has one instance per library, and one with only the shared memory,
-table and addresses. wit-component adds a module with a function table (`_SHIMS`), through which the libraries
-call host functions that need their memory, and a module that fills that table last. Those two are not merged.
+A component linked from shared libraries has one instance per library, and one instance that holds only the
+shared memory, table and addresses. wit-component adds two modules, which are not merged. The first has a
+function table (`_SHIMS`), through which the libraries call host functions that need their memory. The second
+fills that table at the end of instantiation.
 
 Invariants:
-
 1. The component behaves as before, with the same imports and exports.
-2. Component-level definitions keep their indices. Core definitions are rewritten, before the first lifted
-   function.
+2. Component-level definitions keep their indices. Core definitions are rewritten, and placed before the first
+   lifted function.
 3. A component with an unknown definition is returned unchanged.
 """
 
@@ -45,17 +45,17 @@ _CORE_GLOBAL: Final = 0x03
 _INSTANCE: Final = 0x12
 _LIFT: Final = 0
 _FIRST_INDEXED_OPTION: Final = 3
-_BUNDLE, _ONE = -2, -1
-"""The keys of the two new instances in `_Fusing.instances`, whose other keys are old indices."""
+_BUNDLE, _MERGED_INSTANCE = -2, -1
+"""The keys of the two new instances in `_ComponentMerger.instances`, whose other keys are old indices."""
 
 
-class _Canon(NamedTuple):
+class _CanonicalDefinition(NamedTuple):
     """A canonical definition: a lifted or lowered function, or a resource operation."""
 
     section: int
     raw: bytes
     types: int
-    """The number of types defined before it."""
+    """The number of types that precede this definition."""
 
 
 class _Definitions(IndexSpaces):
@@ -63,15 +63,15 @@ class _Definitions(IndexSpaces):
 
     def __init__(self, data: Buffer) -> None:
         self.core_globals: list[Alias | None] = []
-        self.lowered: dict[int, _Canon] = {}  # by core function
-        self.lifted: list[_Canon] = []
+        self.lowered: dict[int, _CanonicalDefinition] = {}  # by core function
+        self.lifted: list[_CanonicalDefinition] = []
         self.aliases: dict[int, list[bytes]] = {}  # of the component itself, by section
         super().__init__(data)
 
     def _canon(self, cursor: Cursor) -> None:
         start, before = cursor.pos, len(self.core_functions)
         super()._canon(cursor)
-        found = _Canon(len(self.sections) - 1, bytes(self.data[start : cursor.pos]), self.types)
+        found = _CanonicalDefinition(len(self.sections) - 1, bytes(self.data[start : cursor.pos]), self.types)
         if len(self.core_functions) > before:
             self.lowered[before] = found
         else:
@@ -101,12 +101,12 @@ def fuse(source: bytes, shared: Shared | None = None) -> bytes:
     `shared` is filled in for modules that are linked later.
     """
     try:
-        return _Fusing(view_of(source), shared).run()
+        return _ComponentMerger(view_of(source), shared).run()
     except (UnmergeableError, UnknownDefinitionError, WetwareError, LookupError, ValueError):
         return source
 
 
-class _Fusing:
+class _ComponentMerger:
     def __init__(self, data: Buffer, shared: Shared | None) -> None:
         self.data = data
         self.shared = shared
@@ -130,7 +130,7 @@ class _Fusing:
             n for n, each in enumerate(all_.core_instances) if each.module is not None and n not in kept
         ]
         if len(shims) != 1 or len(linked) < 2 or not all_.lifted:
-            raise UnmergeableError("no modules that are linked")
+            raise UnmergeableError("the component has no linked modules to merge")
         self.merged = {instance: part for part, instance in enumerate(linked)}
         border = all_.lifted[0].section
         self._check(border)
@@ -161,7 +161,7 @@ class _Fusing:
         """Raise `UnmergeableError` if a core function is defined after the first lifted function."""
         for canon in self.all.lowered.values():
             if canon.section > border:
-                raise UnmergeableError("a function that is lowered late")
+                raise UnmergeableError("a core function is defined after the first lifted function")
 
     def _component_section(self, at: int, place: Section) -> None:
         """Copy a component-level section, omitting aliases of core definitions."""
@@ -180,15 +180,19 @@ class _Fusing:
         for instance, source in zip(linked, sources, strict=True):
 
             def given(module: str, name: str, instance: int = instance) -> Item:
-                if libc >= 0 and module in libc_corrections.USERS and name in libc_corrections.CORRECTED:
+                if (
+                    libc >= 0
+                    and module in libc_corrections.LIBC_MODULE_NAMES
+                    and name in libc_corrections.WRAPPED_FUNCTIONS
+                ):
                     return Item(len(linked), name)
                 if libc >= 0 and name == libc_corrections.FORGET:
-                    return Item(libc, libc_corrections.FORGETS)
+                    return Item(libc, libc_corrections.RESET_PREOPENS)
                 if libc >= 0 and name == libc_corrections.DISOWN:
                     return Item(len(linked), name)
                 if libc >= 0 and libc_corrections.is_corrected(name) and instance == linked[libc]:
                     return Item(len(linked), name)
-                found = self._given(all_.core_instances[instance].items[module][1], name)
+                found = self._resolve_import(all_.core_instances[instance].items[module][1], name)
                 if self.shared is not None and module == _POINTERS:
                     self.shared.pointers[name] = found
                 return found
@@ -199,7 +203,7 @@ class _Fusing:
             def corrected(module: str, name: str) -> Item:
                 if module == "libc":
                     return Item(libc, name)
-                return self._given(all_.core_instances[linked[libc]].items[module][1], name)
+                return self._resolve_import(all_.core_instances[linked[libc]].items[module][1], name)
 
             text = libc_corrections.corrections(sources[libc])
             parts.append(Part(wat_to_wasm(text.encode()), corrected))
@@ -207,7 +211,7 @@ class _Fusing:
         for canon in all_.lifted:
             self._canon(canon.raw, wanted)
         for filler in fillers:
-            self._needs(filler, wanted)
+            self._collect_dependencies(filler, wanted)
         for sort, index in sorted(wanted):
             found = all_.item(sort, index)
             if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
@@ -219,30 +223,30 @@ class _Fusing:
         module = self.all.core_instances[instance].module
         place = None if module is None else self.all.modules[module]
         if place is None:
-            raise UnmergeableError("a module from outside")
+            raise UnmergeableError("a core module is imported instead of embedded in the component")
         return self.data[place.start : place.end]
 
-    def _given(self, instance: int, name: str) -> Item:
-        """Resolve an import that a module takes from an instance under this name."""
+    def _resolve_import(self, instance: int, name: str) -> Item:
+        """Resolve the import `name` that a module takes from `instance`."""
         if instance in self.merged:
             return Item(self.merged[instance], name)
         bundle = self.all.core_instances[instance]
         if bundle.module is not None:
-            raise UnmergeableError("a module that is given another one")
+            raise UnmergeableError("a module imports from an instance that is not being merged")
         sort, index = bundle.items[name]
         found = self.all.item(sort, index)
         if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
             return Item(self.merged[found.instance], found.name)
         if sort != CORE_FUNCTION:
-            raise UnmergeableError("an external import that is not a function")
+            raise UnmergeableError("an external import is not a function")
         return Item(-1, index)
 
-    def _needs(self, instance: int, wanted: set[tuple[int, int]]) -> None:
+    def _collect_dependencies(self, instance: int, wanted: set[tuple[int, int]]) -> None:
         """Add the definitions that an unmerged instance depends on to `wanted`."""
         of = self.all.core_instances[instance]
         for sort, index in of.items.values():
             if of.module is not None or sort == _INSTANCE:
-                self._needs(index, wanted)
+                self._collect_dependencies(index, wanted)
                 continue
             wanted.add((sort, index))
             if sort == CORE_FUNCTION and index in self.all.lowered:
@@ -254,7 +258,7 @@ class _Fusing:
         number, self.modules = self.modules, self.modules + 1
         bundle = self.instances[_BUNDLE] = len(self.instances)
         self.out += section(CORE_INSTANCE, b"\1\1" + leb(len(given)) + b"".join(given))
-        self.one = self.instances[_ONE] = bundle + 1
+        self.one = self.instances[_MERGED_INSTANCE] = bundle + 1
         self.out += section(CORE_INSTANCE, b"\1\0" + leb(number) + b"\1\0\x12" + leb(bundle))
 
     # --- rewritten definitions, each after its dependencies
@@ -272,7 +276,7 @@ class _Fusing:
             else:
                 place = self.all.modules[of.module]
                 if place is None:
-                    raise UnmergeableError("a module from outside")
+                    raise UnmergeableError("a core module is imported instead of embedded in the component")
                 items = [name_bytes(n) + b"\x12" + leb(self._instance(i)) for n, (_, i) in of.items.items()]
                 self.out.append(self.data[place.begin : place.end])
                 content = b"\0" + leb(self.modules) + leb(len(items)) + b"".join(items)
@@ -302,17 +306,20 @@ class _Fusing:
     def _add_alias(self, sort: int, index: int) -> None:
         found = self.all.item(sort, index)
         if found is None or isinstance(found, Lowered):
-            raise UnmergeableError("something that no instance exports")
+            raise UnmergeableError("a core definition is not exported by any instance")
         if found.instance in self.merged:
             if self.one < 0:
-                raise UnmergeableError("something that is needed before it is there")
+                raise UnmergeableError("an export of the merged module is used before it is instantiated")
             instance, name = self.one, f"{sort}:{index}"
         else:
             instance, name = self._instance(found.instance), found.name
         self.out += section(ALIAS, b"\1\0" + bytes([sort]) + b"\1" + leb(instance) + name_bytes(name))
 
     def _canon(self, raw: bytes, wanted: set[tuple[int, int]] | None = None) -> bytes:
-        """Return a definition with its new indices or, given `wanted`, collect its old indices there."""
+        """Return a definition with its indices renumbered.
+
+        If `wanted` is given, only add the old indices to it.
+        """
 
         def new(sort: int, index: int) -> bytes:
             if wanted is None:

@@ -34,15 +34,15 @@ class Handles:
     Attributes:
         files: The file store of the granted directories; None if there are none.
         tree: The process's in-memory files; None until it first accesses a file.
-        told: The content of the tree's changed files, while the process is printing it.
+        changed_content: The content of the tree's changed files, while the process is printing it.
     """
 
-    __slots__ = ("_dropped", "_next", "_objects", "files", "told", "tree")
+    __slots__ = ("_dropped", "_next", "_objects", "changed_content", "files", "tree")
 
     def __init__(self, files: FileStore | None = None) -> None:
         self.files = files
         self.tree: FileTree | None = None
-        self.told = b""
+        self.changed_content = b""
         self._objects: dict[int, Any] = {}
         self._next = 1
         self._dropped: list[int] = []

@@ -137,11 +137,11 @@ class ComponentFunction:
 
 
 class QuickFunction:
-    """A function without arguments that returns a number.
+    """A host function that takes no arguments and returns a number.
 
     Args:
-        number: the function that computes the number, given the caller. If it fails, the guest gets 0.
-        result: the shape that encodes the number.
+        number: Computes the number, given the caller. If it raises, the guest receives 0.
+        result: The shape that encodes the number.
     """
 
     __slots__ = ("_callback",)
@@ -178,4 +178,4 @@ def _drop(_env: int, _context: int, representation: int) -> int:
 # Keep this alive forever: the engine has only its address, and ctypes frees unreferenced callbacks.
 _destructor: Final = capi.RESOURCE_DESTRUCTOR(_drop)
 destructor: Final = ctypes.cast(_destructor, ctypes.c_void_p).value or 0
-"""The address of the destructor that records a dropped resource, for all types."""
+"""The address of the destructor that records dropped resources. All resource types share it."""

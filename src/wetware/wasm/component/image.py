@@ -28,7 +28,10 @@ _I32_CONST, _END = 0x41, 0x0B
 
 
 def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
-    """Return the component without its data segments, and their content; None if they must stay."""
+    """Return the component without its data segments, and the segments' content.
+
+    Returns None if the segments cannot be removed safely.
+    """
     memories = read_component(component).memories
     if len(memories) != 1:
         return None
@@ -45,7 +48,7 @@ def without_data(component: bytes) -> tuple[bytes, bytearray] | None:
                 return None
             if inner != _DATA:
                 module.append(data[inner_begin:inner_end])
-            elif not _place(Cursor(data, inner_start, inner_end, "a data section"), content):
+            elif not _copy_segments(Cursor(data, inner_start, inner_end, "a data section"), content):
                 return None
         parts += [bytes([_CORE_MODULE]), leb(sum(map(len, module))), *module]
     return b"".join(parts), content
@@ -61,8 +64,11 @@ def _sections(data: Buffer, start: int, end: int) -> Iterator[tuple[int, int, in
         yield number, begin, content, cursor.pos
 
 
-def _place(section: Cursor, content: bytearray) -> bool:
-    """Copy data segments into `content`. Return False if one lacks a constant address within it."""
+def _copy_segments(section: Cursor, content: bytearray) -> bool:
+    """Copy data segments into `content`.
+
+    Return False if a segment's address is not constant or out of range.
+    """
     for _ in range(section.unsigned()):
         if section.byte() or section.byte() != _I32_CONST:
             return False

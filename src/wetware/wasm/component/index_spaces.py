@@ -48,7 +48,7 @@ _MEMORY_OPTION, _REALLOC_OPTION = 3, 4
 
 
 class UnknownDefinitionError(Exception):
-    """A definition in the component that this module does not know."""
+    """The component contains a kind of definition that this parser does not support."""
 
 
 class Section(NamedTuple):
@@ -61,7 +61,7 @@ class Section(NamedTuple):
 
 
 class Alias(NamedTuple):
-    """An export of an instance, under an index of the component."""
+    """A reference to a named export of an instance."""
 
     instance: int
     name: str
@@ -69,12 +69,12 @@ class Alias(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Lowered:
-    """A function of the component, as its core modules call it.
+    """A component function that has been lowered so that core modules can call it.
 
     Attributes:
-        function: the index of the function.
-        memory, realloc: the core memory and the core function of these options; None without them.
-        others: whether the function has options besides these two and the encoding of strings in UTF-8.
+        function: The index of the component function.
+        memory, realloc: The core indices given in the `memory` and `realloc` options; None if absent.
+        others: Whether there are any other options, apart from UTF-8 string encoding.
     """
 
     function: int
@@ -88,8 +88,8 @@ class CoreInstance:
     """An instance of a core module, or a bundle of exports.
 
     Attributes:
-        module: the index of its core module; None for a bundle.
-        items: by name, sort and index of the instances that the module is given; of a bundle, of its exports.
+        module: The index of the core module; None for a bundle.
+        items: The (sort, index) of each instantiation argument, or of each export of a bundle, by name.
     """
 
     module: int | None
@@ -100,15 +100,16 @@ class IndexSpaces:
     """The index spaces of one component.
 
     Attributes:
-        sections: all sections of the component.
-        modules: the section of each core module; None for a module from outside.
-        core_instances, core_functions, core_tables, core_memories, functions, instances: the definitions by
-            index; None for one whose origin is not needed.
-        types: the number of types.
-        type_sections: the sections of types, by the index of their first type.
-        imports: the names of all imports.
+        sections: All sections of the component.
+        modules: The section of each core module; None for an imported module.
+        core_instances, core_functions, core_tables, core_memories, functions, instances: The definitions by
+            index. An entry is None if its origin is not needed.
+        types: The number of types.
+        type_sections: The type sections, by the index of their first type.
+        imports: The names of all imports.
 
-    Raises `UnknownDefinitionError`, and what reading malformed bytes raises.
+    Raises `UnknownDefinitionError` for an unsupported definition, and the errors of `Cursor` for malformed
+    input.
     """
 
     def __init__(self, data: Buffer) -> None:
@@ -121,7 +122,7 @@ class IndexSpaces:
         self.core_memories: list[Alias | None] = []
         self.functions: list[Alias | None] = []
         self.instances: list[tuple[str, int] | None] = []
-        """The name and the type's index of imported instances; None for others."""
+        """The name and type index of each imported instance; None for instances that are not imported."""
         self.types = 0
         self.type_sections: dict[int, Section] = {}
         self.imports: set[str] = set()
@@ -261,5 +262,5 @@ class IndexSpaces:
 
 
 def section(number: int, content: Buffer) -> list[Buffer]:
-    """A section in pieces: its head, and its content."""
+    """Encode a section, and return its header and its content as separate buffers."""
     return [bytes([number]) + leb(len(content)), content]

@@ -30,10 +30,10 @@ class InstanceType:
     """The type of an instance.
 
     Attributes:
-        start, end: the place of the declarations in the component, which begin with their number.
-        declarations: the number of declarations.
-        types: the types that the instance defines, in their order; a resource is `("resource",)`.
-        functions: the indices of the types of the exported functions, by name.
+        start, end: The byte range of the declarations in the component, including the leading count.
+        declarations: The number of declarations.
+        types: The types that the instance defines, in order. A resource is `("resource",)`.
+        functions: The type index of each exported function, by name.
     """
 
     __slots__ = ("declarations", "end", "functions", "start", "types")

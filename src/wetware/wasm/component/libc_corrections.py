@@ -23,18 +23,27 @@ from wetware.wasm.loading.types import FuncType
 if TYPE_CHECKING:
     from wetware.wasm.loading.binary import Buffer
 
-__all__ = ["CORRECTED", "DISOWN", "FORGET", "FORGETS", "USERS", "corrections", "is_corrected", "is_libc"]
+__all__ = [
+    "DISOWN",
+    "FORGET",
+    "LIBC_MODULE_NAMES",
+    "RESET_PREOPENS",
+    "WRAPPED_FUNCTIONS",
+    "corrections",
+    "is_corrected",
+    "is_libc",
+]
 
-FORGETS: Final = "__wasilibc_reset_preopens"
+RESET_PREOPENS: Final = "__wasilibc_reset_preopens"
 """The libc function that resets the preopened directories. Its name also identifies the library."""
 FORGET: Final = "forget-directories"
-"""The function in `guest.wit` whose calls are redirected to `FORGETS`."""
+"""The function in `guest.wit` whose calls are redirected to `RESET_PREOPENS`."""
 DISOWN: Final = "disown"
 """The function in `guest.wit` whose calls are redirected to the wrappers."""
 DROP: Final = "[resource-drop]"
 """The name prefix of the host functions that drop resources."""
 NETWORK: Final = "instance-network"
-USE_NETWORK: Final = {
+NETWORK_PARAMETER_INDEX: Final = {
     "[method]tcp-socket.start-bind": 1,
     "[method]tcp-socket.start-connect": 1,
     "[method]udp-socket.start-bind": 1,
@@ -42,9 +51,9 @@ USE_NETWORK: Final = {
 }
 """The host functions that take the network handle, with the position of that parameter."""
 HASH_AT: Final = "[method]descriptor.metadata-hash-at"
-"""The host's function from which `stat` takes `st_ino`; its second parameter says whether to follow links."""
-CORRECTED: Final = frozenset({"lseek", "write", "stat", "lstat", "fstat", "fstatat"})
-USERS: Final = frozenset({"env", "libc.so"})
+"""The host function that supplies `st_ino` for `stat`. Its second parameter says whether to follow links."""
+WRAPPED_FUNCTIONS: Final = frozenset({"lseek", "write", "stat", "lstat", "fstat", "fstatat"})
+LIBC_MODULE_NAMES: Final = frozenset({"env", "libc.so"})
 """The module names under which other modules import the library."""
 
 _APPEND: Final = 1
@@ -64,7 +73,7 @@ _MODULE: Final = f"""
     (import "libc" "fcntl" (func $fcntl (param i32 i32 i32) (result i32)))
     (import "libc" "fsync" (func $fsync (param i32) (result i32)))
     (import "libc" "__errno_location" (func $errno (result i32)))
-    (import "libc" "{FORGETS}" (func $forget))
+    (import "libc" "{RESET_PREOPENS}" (func $forget))
     (import "libc" "stat" (func $stat (param i32 i32) (result i32)))
     (import "libc" "lstat" (func $lstat (param i32 i32) (result i32)))
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
@@ -112,7 +121,7 @@ _MODULE: Final = f"""
       (drop (call $fcntl (local.get $descriptor) (i32.const {_SET_FLAGS}) (global.get $stack)))
       (global.set $stack (i32.add (global.get $stack) (i32.const 16))))
 
-    ;; it moves a file to which is appended to its end first, so that who asks where it is has lost his place
+    ;; libc first seeks to the end of a file in append mode, so querying the position would change it
     (func (export "lseek") (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
       (local $flags i32) (local $at i64)
       (if (i32.eq (local.get $from) (i32.const {_CURRENT})) (then
@@ -125,7 +134,7 @@ _MODULE: Final = f"""
           (return (local.get $at))))))
       (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
 
-    ;; every error is EIO to it; the host says which one it was when the file is synchronized
+    ;; libc reports every write error as EIO; a call of fsync reveals the real error
     (func (export "write") (param $descriptor i32) (param $from i32) (param $size i32) (result i32)
       (local $written i32)
       (local.set $written (call $write (local.get $descriptor) (local.get $from) (local.get $size)))
@@ -145,7 +154,7 @@ _OWN_NETWORK: Final = """
 
 def is_libc(module: Buffer) -> bool:
     """Return whether a core module is wasi-libc."""
-    return any(each.name == FORGETS for each in read_module(module).exports)
+    return any(each.name == RESET_PREOPENS for each in read_module(module).exports)
 
 
 def corrections(libc: Buffer) -> str:
@@ -164,8 +173,8 @@ def corrections(libc: Buffer) -> str:
         if each.name == NETWORK:
             functions.append(_OWN_NETWORK.format(f"(call $host{number})"))
             continue
-        if each.name in USE_NETWORK:
-            given[USE_NETWORK[each.name]] = "(call $network)"
+        if each.name in NETWORK_PARAMETER_INDEX:
+            given[NETWORK_PARAMETER_INDEX[each.name]] = "(call $network)"
         if each.name == HASH_AT:
             given[1] = f"(i32.or {given[1]} (global.get $following))"
         call = f"(call $host{number} {' '.join(given)})"
@@ -177,4 +186,4 @@ def corrections(libc: Buffer) -> str:
 
 def is_corrected(name: str) -> bool:
     """Return whether a function that the library imports goes through a wrapper."""
-    return name.startswith(DROP) or name in USE_NETWORK or name == HASH_AT
+    return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name == HASH_AT

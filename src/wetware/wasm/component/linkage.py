@@ -36,7 +36,7 @@ __all__ = ["RUN", "ComponentLinkage", "UnknownInterfaceError", "WrongWorldError"
 
 RUN: Final = "wasi:cli/run"
 
-_LISTED: Final = 8
+_MAX_LISTED_EXPORTS: Final = 8
 
 
 class UnknownInterfaceError(LocalError):
@@ -44,7 +44,7 @@ class UnknownInterfaceError(LocalError):
 
 
 class WrongWorldError(LocalError):
-    """The component is not a command: it lacks the export to run."""
+    """The component is not a command, because it does not export the interface that starts it."""
 
 
 def check_component(info: ComponentInfo, *, runs: str = RUN) -> list[LocalError]:
@@ -55,12 +55,12 @@ def check_component(info: ComponentInfo, *, runs: str = RUN) -> list[LocalError]
         runs: The interface that the component must export.
     """
     problems: list[LocalError] = [
-        UnknownInterfaceError(_not_given(name, kind))
+        UnknownInterfaceError(_missing_import_message(name, kind))
         for name, kind in info.imports.items()
         if kind != "type" and (kind != "instance" or base_name(name) not in INTERFACES)
     ]
     if not any(base_name(name) == runs for name in info.exports):
-        shown = ", ".join(list(info.exports)[:_LISTED]) or "nothing"
+        shown = ", ".join(list(info.exports)[:_MAX_LISTED_EXPORTS]) or "nothing"
         problems.append(
             WrongWorldError(
                 f"missing export: {runs}@0.2; the component exports {shown}: build it for the world "
@@ -70,18 +70,18 @@ def check_component(info: ComponentInfo, *, runs: str = RUN) -> list[LocalError]
     return problems
 
 
-def _not_given(name: str, kind: str) -> str:
+def _missing_import_message(name: str, kind: str) -> str:
     package = name.partition("@")[0]
     if package in INTERFACES:
         return (
-            f"the component asks for {name}, and version 0.2 of {package} is given here; "
+            f"the component imports {name}, but this host provides version 0.2 of {package}; "
             "build it for WASI 0.2"
         )
     thing = "" if kind == "instance" else f"the {kind} "
     advice = "build it for the world wasi:cli/command"
     if name.startswith("wasi:http"):
-        advice = "build it without wasi:http: its sockets reach HTTP"
-    return f"the component asks for {thing}{name}, which is not given here; {advice}"
+        advice = "build it without wasi:http, and make HTTP requests over sockets"
+    return f"the component imports {thing}{name}, which this host does not provide; {advice}"
 
 
 class ComponentLinkage:
@@ -149,7 +149,10 @@ class ComponentLinkage:
         return linker
 
     def _items(self, of: int, count: Any, nth: Any) -> Iterator[tuple[str, ctypes.Array[ctypes.c_char]]]:
-        """Yield the names and types of a type's imports or exports. Each is valid until the next."""
+        """Yield the name and type of each import or export of a type.
+
+        An item is freed when the next is yielded.
+        """
         engine = self.engine.address
         name, size, extern = ctypes.c_size_t(), ctypes.c_size_t(), ctypes.c_size_t()
         outs = [ctypes.addressof(out) for out in (name, size, extern)]
@@ -199,7 +202,7 @@ class ComponentLinkage:
         if known is None:
 
             def attempt(_fiber: Guest, *_arguments: Any) -> Any:
-                raise trap(f"the component called {name}, which is not given here")
+                raise trap(f"the component called {name}, which this host does not provide")
 
             known = self._unreachable[name] = ComponentFunction(attempt)
         return known

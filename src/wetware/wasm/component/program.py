@@ -62,7 +62,7 @@ class Call:
             if index:
                 capi.component_export_index_delete(index)
             if not inner:
-                raise RuntimeError(f"export {name.decode()} vanished")
+                raise RuntimeError(f"the instance has no export named {name.decode()}")
             index = inner
         function = ctypes.addressof(self._function)
         found = capi.component_instance_get_func(instance, context, index, function)
@@ -85,7 +85,7 @@ class Call:
 
 
 class InstanceProgram(Program):
-    """A program whose process is an instance of a component, and one call of an export (`begin_call`)."""
+    """A program that runs by instantiating a component and calling one export (`begin_call`)."""
 
     is_component = True
 

@@ -54,11 +54,11 @@ _SHIMS: Final = "$imports"
 
 MAX_BYTES: Final = 128 * 1024
 """The maximum number of bytes that one call transfers."""
-_TEXT: Final = 64
+_TEXT_ADDRESS: Final = 64
 """The address of the text in the buffer. The call's result is at address 0."""
-_PAGES: Final = (2 * MAX_BYTES + _TEXT) // 65536 + 1
+_PAGES: Final = (2 * MAX_BYTES + _TEXT_ADDRESS) // 65536 + 1
 _BUFFER: Final = f"""(module (memory (export "m") {_PAGES} {_PAGES})
-    (func (export "r") (param i32 i32 i32 i32) (result i32) (i32.const {_TEXT})))""".encode()
+    (func (export "r") (param i32 i32 i32 i32) (result i32) (i32.const {_TEXT_ADDRESS})))""".encode()
 
 _CODES: Final = {name: bytes([code]) for code, name in PRIMITIVES.items()}
 _STRING: Final = _CODES["string"]
@@ -74,7 +74,7 @@ class _Types:
         self._count = len(instance.types)
 
     def define(self, definition: bytes) -> bytes:
-        """Add a type, and return its index as other types refer to it."""
+        """Add a type, and return its encoded index for use in other types."""
         self.added.append(b"\1" + definition)
         self._count += 1
         return signed_leb(self._count - 1)
@@ -88,17 +88,18 @@ class _Types:
 
 @dataclass(frozen=True, slots=True)
 class _Form:
-    """The quick form of a host function.
+    """The fast variant of a host function.
 
     Attributes:
-        name: the host's name for the quick function.
-        takes: the names and primitive types of the original parameters after `self`; "bytes" stands for a
-            `list<u8>`, "flags" for flags.
-        gives: the result: "bytes" for a result with a `list<u8>`, "bytes, end" for one with a pair of such a
-            list and a `bool`, "same" for the original result, or the number of words of a result in words.
-        signature: the types of the core parameters.
-        size: the size of the result in memory, in bytes, unless it is a result in words.
-        record: the names of the fields of the record that a result in words stands for.
+        name: The host's name for the fast function.
+        takes: The names and primitive types of the original parameters after `self`. "bytes" stands for a
+            `list<u8>`, and "flags" for a set of flags.
+        gives: The kind of result: "bytes" for a `list<u8>`, "bytes, end" for such a list and a `bool`, or
+            "same" for the original result. An integer means a record that is returned as that many 64-bit
+            words.
+        signature: The types of the core parameters.
+        size: The size of the result in memory, in bytes. Not used for records.
+        record: The field names of the record, if the result is a record.
     """
 
     name: str
@@ -131,13 +132,13 @@ class _Form:
             if not matches:
                 return False
             taken.append((label, {"bytes": _STRING, "flags": _CODES["u32"]}.get(wanted) or _CODES[wanted]))
-        given = self._given(types, result)
+        given = self._result_type(types, result)
         if given is None:
             return False
         types.export(self.name, taken, given)
         return True
 
-    def _given(self, types: _Types, result: ValueType) -> bytes | None:
+    def _result_type(self, types: _Types, result: ValueType) -> bytes | None:
         instance = types.instance
         kind, *parts = instance.of(result) or ("nothing",)
         if kind != "result":
@@ -155,14 +156,14 @@ class _Form:
         content = instance.of(ok)
         if self.gives == "bytes" and content == ("list", "u8"):
             text = _STRING
-        elif self.gives == "bytes, end" and _is_piece(instance, content):
+        elif self.gives == "bytes, end" and _is_bytes_and_eof_pair(instance, content):
             text = types.define(b"\x6f\2" + _STRING + _CODES["bool"])
         else:
             return None
         return types.define(b"\x6a\1" + text + (b"\0" if error is None else b"\1" + _reference(error)))
 
 
-def _is_piece(instance: InstanceType, content: Any) -> bool:
+def _is_bytes_and_eof_pair(instance: InstanceType, content: Any) -> bool:
     match content:
         case ("tuple", [first, second]):
             return bool(instance.of(first) == ("list", "u8") and second == "bool")
@@ -219,7 +220,7 @@ class _Call:
     old: int
 
 
-class _Rewriting:
+class _ComponentRewriter:
     def __init__(self, data: Buffer) -> None:
         self.data = data
         self.spaces = IndexSpaces(data)
@@ -239,7 +240,7 @@ class _Rewriting:
                 parts += self._type_section(place.begin, place.start, place.end, changed)
             else:
                 parts.append(self.data[place.begin : place.end])
-        return b"".join([*parts, *self._added(calls)])
+        return b"".join([*parts, *self._appended_sections(calls)])
 
     # --- the original component
     def _calls(self) -> list[_Call]:
@@ -249,7 +250,11 @@ class _Rewriting:
             if instance.module is None or given is None or len(instance.items) != 1:
                 continue
             bundle = spaces.core_instances[given[1]]
-            if bundle.module is not None or _SHIMS not in bundle.items or not self._fills(instance, bundle):
+            if (
+                bundle.module is not None
+                or _SHIMS not in bundle.items
+                or not self._only_fills_table(instance, bundle)
+            ):
                 continue
             table = bundle.items[_SHIMS][1]
             for name, (_, index) in bundle.items.items():
@@ -258,8 +263,8 @@ class _Rewriting:
                     found.append(call)
         return found
 
-    def _fills(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
-        """Return whether a module only fills its table with a bundle's functions, by name."""
+    def _only_fills_table(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
+        """Return whether an instance's module does nothing but put a bundle's functions into a table."""
         place = None if instance.module is None else self.spaces.modules[instance.module]
         if place is None:
             return False
@@ -325,7 +330,7 @@ class _Rewriting:
             start = types.instance.end
         return section(TYPE, b"".join([*pieces, self.data[start:end]]))
 
-    def _added(self, calls: list[_Call]) -> list[Buffer]:
+    def _appended_sections(self, calls: list[_Call]) -> list[Buffer]:
         spaces = self.spaces
         buffer, memory, realloc = (
             len(spaces.core_instances),
@@ -355,7 +360,7 @@ class _Rewriting:
             instances.append(b"\1" + leb(len(exports)) + b"".join(exports))
             given = b"\0\x12" + leb(buffer + len(instances)) + name_bytes("buffer") + b"\x12" + leb(buffer)
             instances.append(b"\0" + leb(len(spaces.modules) + 1 + len(modules)) + b"\2" + given)
-            modules.append(wat_to_wasm(_functions(group).encode()))
+            modules.append(wat_to_wasm(_wrapper_module_text(group).encode()))
         return [
             *section(CORE_MODULE, wat_to_wasm(_BUFFER)),
             *section(CORE_INSTANCE, b"\1\0" + leb(len(spaces.modules)) + b"\0"),
@@ -366,8 +371,8 @@ class _Rewriting:
         ]
 
 
-def _functions(calls: dict[int, _Call]) -> str:
-    """Return the module whose functions replace the originals in the table."""
+def _wrapper_module_text(calls: dict[int, _Call]) -> str:
+    """Return the WAT text of a module whose functions replace the originals in the table."""
     imports, bodies, elements = [], [], []
     for n, call in calls.items():
         form = call.form
@@ -379,7 +384,7 @@ def _functions(calls: dict[int, _Call]) -> str:
         name = f"$new{n}"
         if form.is_buffered:
             name = f"$quick{n}"
-            body = _writing(n, form) if form.gives == "same" else _reading(n, form)
+            body = _write_function_body(n, form) if form.gives == "same" else _read_function_body(n, form)
             bodies.append(f"(func {name} (param {form.signature}) {body})")
         elements.append(f"(elem (i32.const {call.slot}) func {name})")
     memories = '(import "" "m" (memory $guest 0)) (import "buffer" "m" (memory $buffer 0))'
@@ -390,7 +395,7 @@ def _functions(calls: dict[int, _Call]) -> str:
     )
 
 
-def _reading(n: int, form: _Form) -> str:
+def _read_function_body(n: int, form: _Form) -> str:
     """Return a function body that reads text into the buffer, and decodes it into new memory."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(1, last))
@@ -408,15 +413,15 @@ def _reading(n: int, form: _Form) -> str:
         (i32.store $guest offset=8 {answer} (local.get $size))"""
 
 
-def _writing(n: int, form: _Form) -> str:
+def _write_function_body(n: int, form: _Form) -> str:
     """Return a function body that writes bytes as text, or calls the original for large writes."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(3, last))
     arguments = " ".join(f"(local.get {index})" for index in range(last + 1))
     return f"""
         (if (i32.gt_u (local.get 2) (i32.const {MAX_BYTES})) (then (call $old{n} {arguments}) (return)))
-        (call $new{n} (local.get 0) (i32.const {_TEXT})
-          (call $as_text (i32.const {_TEXT}) (local.get 1) (local.get 2)) {rest} (i32.const 0))
+        (call $new{n} (local.get 0) (i32.const {_TEXT_ADDRESS})
+          (call $as_text (i32.const {_TEXT_ADDRESS}) (local.get 1) (local.get 2)) {rest} (i32.const 0))
         (memory.copy $guest $buffer (local.get {last}) (i32.const 0) (i32.const {form.size}))"""
 
 
@@ -427,6 +432,6 @@ def _reference(kind: ValueType) -> bytes:
 def quicken(source: bytes) -> bytes:
     """Rewrite a component to use fast host calls. Return it unchanged if that is not possible."""
     try:
-        return _Rewriting(view_of(source)).run() or source
+        return _ComponentRewriter(view_of(source)).run() or source
     except (UnknownDefinitionError, WetwareError, LookupError, ValueError):
         return source  # the engine refuses malformed components

@@ -39,11 +39,11 @@ class ComponentInfo:
     """The declarations of a component.
 
     Attributes:
-        imports: the kinds ("function", "instance", "type" …) of the imports, by name.
-        exports: the kinds of the exports, by name.
-        memories, tables: all memories and tables that the core modules define.
-        instances: the maximum number of core instances that it creates, including bundles of exports.
-        modules: the number of core modules.
+        imports: The kind ("function", "instance", "type" …) of each import, by name.
+        exports: The kind of each export, by name.
+        memories, tables: All memories and tables that the core modules define.
+        instances: The maximum number of core instances that the component creates, including export bundles.
+        modules: The number of core modules.
     """
 
     imports: dict[str, str] = field(default_factory=dict)
@@ -64,19 +64,19 @@ def read_component(source: bytes) -> ComponentInfo:
 
 def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None:
     if depth > MAX_DEPTH:
-        raise _too_many("components inside one another", depth, MAX_DEPTH)
+        raise _too_many_error("levels of nested components", depth, MAX_DEPTH)
     while cursor.pos < cursor.end:
         number, size = cursor.byte(), cursor.unsigned()
         start = cursor.skip(size)
         if number > _LAST_SECTION:
-            raise cursor.wrong(f"has a section of number {number}, which is not known")
+            raise cursor.wrong(f"has a section with the unknown id {number}")
         section = Cursor(data, start, cursor.pos, "a section of the component")
         if number == _CORE_MODULE:
             _read_core(data, start, cursor.pos, info)
         elif number == _COMPONENT:
             if cursor.pos - start < 8:
                 raise section.short()
-            _read(data, Cursor(data, start + 8, cursor.pos, "a component inside"), info, depth + 1)
+            _read(data, Cursor(data, start + 8, cursor.pos, "a nested component"), info, depth + 1)
         elif number == _CORE_INSTANCES:
             info.instances += section.unsigned()
         elif number == _IMPORTS and not depth:
@@ -88,7 +88,7 @@ def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None
 def _read_core(data: Buffer, start: int, end: int, info: ComponentInfo) -> None:
     info.modules += 1
     if info.modules > MAX_MODULES:
-        raise _too_many("core modules", info.modules, MAX_MODULES)
+        raise _too_many_error("core modules", info.modules, MAX_MODULES)
     inside = memoryview(data)[start:end]
     if kind_of(inside) is not ModuleKind.CORE:
         raise MalformedModuleError("a core module of the component is invalid; build the program again")
@@ -98,9 +98,9 @@ def _read_core(data: Buffer, start: int, end: int, info: ComponentInfo) -> None:
     info.tables += module.tables[imported.count("table") :]
 
 
-def _too_many(what: str, used: int, allowed: int) -> ModuleTooLargeError:
+def _too_many_error(what: str, used: int, allowed: int) -> ModuleTooLargeError:
     return ModuleTooLargeError(
-        f"the component has {used} {what} where {allowed} are allowed; give a smaller program",
+        f"the component has {used} {what}, but the limit is {allowed}; use a smaller program",
         limit="component",
         used=used,
         allowed=allowed,
@@ -111,7 +111,7 @@ def read_name(cursor: Cursor) -> str:
     """Read the name of an import or export."""
     form = cursor.byte()
     if form > 2:
-        raise cursor.wrong(f"has a name of form {form}, which is not known")
+        raise cursor.wrong(f"has a name with the unknown encoding {form}")
     name = cursor.name(MAX_NAME_BYTES)
     if form == 2:  # attributes, such as the suffix of a version
         for _ in range(cursor.unsigned()):
@@ -124,7 +124,7 @@ def read_description(cursor: Cursor) -> str:
     """Read the description of an import or export, and return the name of its sort."""
     sort = cursor.byte()
     if sort >= len(_SORTS):
-        raise cursor.wrong(f"has a thing of sort {sort}, which is not known")
+        raise cursor.wrong(f"declares an item of the unknown sort {sort}")
     if sort == 0:
         cursor.byte()
         cursor.unsigned()
@@ -146,7 +146,7 @@ def _read_imports(cursor: Cursor, info: ComponentInfo) -> None:
         name = read_name(cursor)
         info.imports[name] = read_description(cursor)
         if len(info.imports) > MAX_NAMES:
-            raise _too_many("imports", len(info.imports), MAX_NAMES)
+            raise _too_many_error("imports", len(info.imports), MAX_NAMES)
 
 
 def _read_exports(cursor: Cursor, info: ComponentInfo) -> None:
@@ -154,7 +154,7 @@ def _read_exports(cursor: Cursor, info: ComponentInfo) -> None:
         name = read_name(cursor)
         sort = cursor.byte()
         if sort >= len(_SORTS):
-            raise cursor.wrong(f"exports a thing of sort {sort}, which is not known")
+            raise cursor.wrong(f"exports an item of the unknown sort {sort}")
         if sort == 0:
             cursor.byte()
         cursor.unsigned()
@@ -162,4 +162,4 @@ def _read_exports(cursor: Cursor, info: ComponentInfo) -> None:
         if cursor.byte():
             read_description(cursor)
         if len(info.exports) > MAX_NAMES:
-            raise _too_many("exports", len(info.exports), MAX_NAMES)
+            raise _too_many_error("exports", len(info.exports), MAX_NAMES)

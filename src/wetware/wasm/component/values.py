@@ -125,7 +125,9 @@ def decode(address: int, caller: Caller, context: int) -> Any:
         if ctypes.string_at(data, 1)[0] == _U8:
             return ctypes.string_at(data, size * _SIZE)[8::_SIZE]
         if size > MAX_ITEMS:
-            raise EndOfProcess(Trapped(f"a list of {size} values; at most {MAX_ITEMS} are taken"))
+            raise EndOfProcess(
+                Trapped(f"a host call was passed a list of {size} values; the limit is {MAX_ITEMS}")
+            )
         return [decode(data + i * _SIZE, caller, context) for i in range(size)]
     if kind == _RESOURCE:
         (resource,) = struct.unpack_from("<Q", raw, 8)
@@ -151,7 +153,7 @@ def decode(address: int, caller: Caller, context: int) -> Any:
         size, data = _PAIR.unpack(raw)
         names = ctypes.string_at(data, size * 16) if size else b""
         return {_name(names[i : i + 16]) for i in range(0, len(names), 16)}
-    raise ValueError(f"a value of kind {kind}, which no function here takes")
+    raise ValueError(f"host functions do not support values of kind {kind}")
 
 
 def parameters(*kinds: str) -> Parameters:
@@ -337,7 +339,7 @@ def option(shape: Shape) -> Shape:
 
 
 def result(ok: Shape | None, error: Shape | None) -> Shape:
-    """Return the shape of a result, given as (is ok, value or error)."""
+    """Return the shape of a result type. Its values are `(is_ok, value_or_error)` pairs."""
 
     def encode(value: tuple[bool, Any], caller: Caller, context: int) -> bytes:
         is_ok, inner = value
@@ -362,7 +364,7 @@ def variant(**cases: Shape | None) -> Shape:
 
 
 def own(resource: int) -> Shape:
-    """Return the shape that gives the guest a new owned resource of this type, for a host object."""
+    """Return a shape that passes a host object to the guest as a new owned resource of the given type."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
         representation = caller.handles.add(value)

@@ -1,6 +1,7 @@
-"""Relays an isolated guest's channel: the guest's ends stay in the node, and their bytes cross a socket.
+"""Relays an isolated guest's channel over a socket to its worker.
 
-The host's side of the channel is the same as for any guest. Only `wake` may be called off the event loop.
+Both ends of the channel stay in the node, so the host uses the channel as it does for any other guest. Only
+`wake` may be called off the event loop.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ class ChannelSocket:
         if self._closed:
             return
         if self._received:
-            self._give()
+            self._forward_received()
             if not self._received and self._reads:
                 self._loop.add_reader(self._socket, self._readable)
         self._send()
@@ -76,13 +77,13 @@ class ChannelSocket:
         except OSError:
             self._received = b""
         if not self._received:
-            if _is_shut(self._socket):
+            if _is_shut_down(self._socket):
                 self._reader.close()
             self._writer.close()
             self._stop_reading()
             return
         self._channel.connected = True
-        self._give()
+        self._forward_received()
         if self._received:  # reading more would overwrite them
             self._loop.remove_reader(self._socket)
 
@@ -96,7 +97,7 @@ class ChannelSocket:
         self._loop.remove_reader(self._socket)
         self._ended()
 
-    def _give(self) -> None:
+    def _forward_received(self) -> None:
         try:
             while self._received:
                 taken = self._writer.write(self, self._received)
@@ -134,7 +135,7 @@ class ChannelSocket:
         self._loop.remove_writer(self._socket)
 
     def close(self) -> None:
-        """Close the socket and both ends of the guest, which has ended."""
+        """Close the socket and the guest's reader and writer, after the guest has ended."""
         if not self._closed:
             self._closed = True
             self._loop.remove_reader(self._socket)
@@ -144,7 +145,7 @@ class ChannelSocket:
             self._writer.close()
 
 
-def _is_shut(connection: socket.socket) -> bool:
+def _is_shut_down(connection: socket.socket) -> bool:
     """Return whether the other end has shut down both directions."""
     poller = select.poll()
     poller.register(connection, 0)

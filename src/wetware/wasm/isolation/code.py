@@ -69,19 +69,19 @@ class WorkerCode:
 
 
 class WorkerCodes:
-    """Compiles programs for workers, each once.
+    """Compiles programs for workers, and caches the results.
 
     Args:
-        compiler: the node's compiler.
-        bytecode: the cache with the sources of the node's programs.
+        compiler: The node's compiler.
+        bytecode: The cache that holds the sources of the node's programs.
     """
 
     def __init__(self, compiler: Compiler, bytecode: BytecodeCache) -> None:
         self._compiler = compiler
         self._bytecode = bytecode
         self._made: OrderedDict[Cid, WorkerCode] = OrderedDict()
-        self._making: dict[Cid, asyncio.Future[WorkerCode]] = {}
-        self._later: dict[Cid, asyncio.Task[None]] = {}
+        self._compilations: dict[Cid, asyncio.Future[WorkerCode]] = {}
+        self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
 
     async def of(self, program: Program) -> WorkerCode:
         """Return a program's code for workers, compiling it if necessary.
@@ -92,15 +92,15 @@ class WorkerCodes:
         """
         state: State | None = getattr(program, "state", None)  # set on a `ResumedProgram`
         if state is not None:
-            return _resumed(await self.of(state.program), state)
+            return _code_for_snapshot(await self.of(state.program), state)
         made = self._made.get(program.cid)
         if made is not None:
             self._made.move_to_end(program.cid)
             return made
-        making = self._making.get(program.cid)
+        making = self._compilations.get(program.cid)
         if making is None:
-            making = self._making[program.cid] = asyncio.ensure_future(self._make(program))
-            making.add_done_callback(lambda _: self._making.pop(program.cid))
+            making = self._compilations[program.cid] = asyncio.ensure_future(self._make(program))
+            making.add_done_callback(lambda _: self._compilations.pop(program.cid))
         return await asyncio.shield(making)
 
     async def _make(self, program: Program) -> WorkerCode:
@@ -133,7 +133,8 @@ class WorkerCodes:
             worker = bool(files)
             if not files:
                 files = [
-                    await self._compiler.kept_native(cid, code, program.engine) for cid, code in codes.items()
+                    await self._compiler.cached_native_code(cid, code, program.engine)
+                    for cid, code in codes.items()
                 ]
                 self._compile_later(runner)
             file, *modules = files
@@ -150,16 +151,16 @@ class WorkerCodes:
                 module.close()
             return made
         if isinstance(program, ComponentProgram):
-            file = await self._compiler.kept_native(program.cid, program.component, program.engine)
+            file = await self._compiler.cached_native_code(program.cid, program.component, program.engine)
             recipe = ComponentRecipe(program.info, command)
             return WorkerCode(file, lambda _memory: recipe)
-        raise LocalError("programs of this kind do not run in processes of their own")
+        raise LocalError("this kind of program does not support process isolation")
 
     async def _compiled_for_workers(self, codes: Mapping[Cid, Component | Module]) -> list[IO[bytes]]:
-        """Open the cached native code for workers. Return an empty list unless all of it is cached."""
+        """Open the cached worker code of each module. Return an empty list if any module is not cached."""
         files: list[IO[bytes]] = []
         for cid, code in codes.items():
-            file = await self._compiler.kept_for_workers(cid, core=isinstance(code, Module))
+            file = await self._compiler.open_cached_worker_code(cid, core=isinstance(code, Module))
             if file is None:
                 for other in files:
                     other.close()
@@ -169,37 +170,40 @@ class WorkerCodes:
 
     def _compile_later(self, runner: Runner) -> None:
         """Compile an interpreter for workers in the background, for use by later processes."""
-        from wetware.wasm.python.runner import kept_sources
+        from wetware.wasm.python.runner import cached_units
 
         cid = runner.parts.code
-        if self._compiler.cache is None or cid in self._later:
+        if self._compiler.cache is None or cid in self._background_compilations:
             return
 
         async def compile_() -> None:
             try:
-                async with kept_sources(runner.cid) as units:
+                async with cached_units(runner.cid) as units:
                     if units is not None:
-                        await self._compiler.keep_for_workers(cid, units.component)
+                        await self._compiler.cache_worker_code(cid, units.component)
                         for name, module in units.modules.items():
-                            await self._compiler.keep_for_workers(
+                            await self._compiler.cache_worker_code(
                                 runner.parts.modules[name], module, core=True
                             )
                 self._made.clear()
             except WetwareError as error:
                 _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)
 
-        self._later[cid] = asyncio.ensure_future(compile_())
+        self._background_compilations[cid] = asyncio.ensure_future(compile_())
 
     async def close(self) -> None:
         """Cancel every compilation."""
-        making: list[asyncio.Future[Any]] = [*self._making.values(), *self._later.values()]
+        making: list[asyncio.Future[Any]] = [
+            *self._compilations.values(),
+            *self._background_compilations.values(),
+        ]
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
         self._made.clear()
 
 
-def _resumed(code: WorkerCode, state: State) -> WorkerCode:
+def _code_for_snapshot(code: WorkerCode, state: State) -> WorkerCode:
     """Return a program's code for processes that resume from a snapshot."""
     image = state.image
     whole = MemoryImage(image.file).after(image.size, image.parts())

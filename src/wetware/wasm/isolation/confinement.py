@@ -36,9 +36,9 @@ _PR_SET_NO_NEW_PRIVS: Final = 38
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
 """The memory that a worker may use besides the guest's, for its interpreter and thread stacks."""
 _MAX_RLIMIT: Final = 1 << 60
-"""The value from which a resource limit is not set, because the kernel's limits have 64 bits."""
+"""Resource limits at or above this value are not set, because they could overflow the kernel's 64 bits."""
 _CPU_GRACE_SECONDS: Final = 2
-"""The seconds beyond the guest's CPU limit after which the kernel kills it, if its node has not."""
+"""How long a guest may exceed its CPU limit before the kernel kills it, in case the node fails to."""
 
 
 def missing_walls() -> list[str]:
@@ -60,7 +60,7 @@ def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> No
     os.dup2(0, 2)  # keep a crashing engine's messages off the node's terminal
     ctypes.CDLL(None).prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     if (threads := len(os.listdir("/proc/self/task"))) > 1:  # noqa: PTH208 - a count is all that is wanted
-        raise InternalError(f"a worker has {threads} threads, of which all but one would keep their files")
+        raise InternalError(f"cannot restrict file access: the worker has {threads} threads instead of one")
     # The order matters: earlier threads would keep their file access, and later none can be created.
     restrict_files(task.directories)
     make_threads()

@@ -1,9 +1,8 @@
-"""Landlock rules for workers, which restrict file access whatever code runs there.
+"""Landlock rules that restrict a worker's file access, regardless of the code that it runs.
 
 Invariants:
-
-1. Only files below a granted directory can be opened, and written only if it is writable. On kernels that
-   support it, binding, connecting, and signalling outside processes are denied too.
+1. Only files below a granted directory can be opened, and they can be written only if that directory is
+   writable. On kernels that support it, binding, connecting, and signalling outside processes are denied too.
 2. Nothing can be executed, and no device, socket or FIFO can be created.
 """
 
@@ -29,23 +28,23 @@ _PATH_BENEATH: Final = 1
 _WRITE_FILE, _READ_FILE, _READ_DIR = 1 << 1, 1 << 2, 1 << 3
 _REMOVE_DIR, _REMOVE_FILE, _MAKE_DIR, _MAKE_REG, _MAKE_SYM = 1 << 4, 1 << 5, 1 << 7, 1 << 8, 1 << 12
 _REFER, _TRUNCATE = 1 << 13, 1 << 14
-_READING: Final = _READ_FILE | _READ_DIR
-_WRITING: Final = (
+_READ_RIGHTS: Final = _READ_FILE | _READ_DIR
+_WRITE_RIGHTS: Final = (
     _WRITE_FILE | _REMOVE_DIR | _REMOVE_FILE | _MAKE_DIR | _MAKE_REG | _MAKE_SYM | _REFER | _TRUNCATE
 )
-_KNOWN: Final = {1: 13, 2: 14, 3: 15, 4: 15}
+_ACCESS_BITS_BY_VERSION: Final = {1: 13, 2: 14, 3: 15, 4: 15}
 """The number of access bits in each Landlock ABI version; 16 from version 5 on."""
 _NETWORK: Final = 0b11  # to bind TCP and to connect, from version 4 on
 _SCOPES: Final = 0b11  # abstract sockets and signals, from version 6 on
 
 
-def _call(number: int, *arguments: object) -> int:
+def _syscall(number: int, *arguments: object) -> int:
     return int(ctypes.CDLL(None, use_errno=True).syscall(ctypes.c_long(number), *arguments))
 
 
 def landlock_version() -> int:
     """Return this kernel's Landlock ABI version, or 0 if it has none."""
-    return max(0, _call(_CREATE, None, ctypes.c_size_t(0), ctypes.c_uint32(_CREATE_VERSION)))
+    return max(0, _syscall(_CREATE, None, ctypes.c_size_t(0), ctypes.c_uint32(_CREATE_VERSION)))
 
 
 def restrict_files(directories: Sequence[Directory]) -> bool:
@@ -57,22 +56,22 @@ def restrict_files(directories: Sequence[Directory]) -> bool:
     version = landlock_version()
     if not version:
         return False
-    handled = (1 << _KNOWN.get(version, 16)) - 1
+    handled = (1 << _ACCESS_BITS_BY_VERSION.get(version, 16)) - 1
     rules = struct.pack("<QQQ", handled, _NETWORK * (version >= 4), _SCOPES * (version >= 6))
     size = 8 if version < 4 else 16 if version < 6 else 24
-    ruleset = _call(_CREATE, rules, ctypes.c_size_t(size), ctypes.c_uint32(0))
+    ruleset = _syscall(_CREATE, rules, ctypes.c_size_t(size), ctypes.c_uint32(0))
     if ruleset < 0:
         return False
     try:
         for directory in directories:
             place = os.open(directory.host, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                allowed = (_READING | _WRITING if directory.writable else _READING) & handled
+                allowed = (_READ_RIGHTS | _WRITE_RIGHTS if directory.writable else _READ_RIGHTS) & handled
                 rule = struct.pack("<Qi", allowed, place)
-                if _call(_ADD, ruleset, ctypes.c_int(_PATH_BENEATH), rule, ctypes.c_uint32(0)):
+                if _syscall(_ADD, ruleset, ctypes.c_int(_PATH_BENEATH), rule, ctypes.c_uint32(0)):
                     return False
             finally:
                 os.close(place)
-        return not _call(_RESTRICT, ruleset, ctypes.c_uint32(0))
+        return not _syscall(_RESTRICT, ruleset, ctypes.c_uint32(0))
     finally:
         os.close(ruleset)

@@ -25,7 +25,7 @@ import socket
 import sys
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.isolation.records import LIVES, RECORD
+from wetware.wasm.isolation.records import RECORD, STILL_RUNNING
 from wetware.wasm.linux import pidfd_open
 from wetware.wasm.quick_asyncio import import_without_tls
 
@@ -83,7 +83,7 @@ def main() -> None:
             numbers[pid] = count
             with contextlib.suppress(OSError), theirs:
                 process = pidfd_open(pid)
-                socket.send_fds(node, [RECORD.pack(count, pid, LIVES)], [theirs.fileno(), process])
+                socket.send_fds(node, [RECORD.pack(count, pid, STILL_RUNNING)], [theirs.fileno(), process])
                 os.close(process)
     for pid in numbers:
         os.kill(pid, signal.SIGKILL)
@@ -93,7 +93,7 @@ def main() -> None:
 
 
 def _freeze_heap() -> None:
-    """Freeze all current objects, or garbage collection would dirty every page in each worker."""
+    """Exclude existing objects from garbage collection, which would dirty their pages in every worker."""
     gc.collect()
     gc.freeze()
 

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
     from wetware.wasm.isolation.code import WorkerCode
-    from wetware.wasm.isolation.rested import RestedGuest
+    from wetware.wasm.isolation.rested import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.node_memory import NodeMemory
     from wetware.wasm.program import Program
@@ -170,20 +170,20 @@ class IsolatedGuest:
         self._code = code
         self._memory = memory
         self._ended: Callable[[ExitReason], None] | None = None
-        self._over = False
+        self._closed = False
         self._channel: tuple[Channel, bool, bool] | None = None
         self._requests: tuple[Channel, str] | None = None
-        self._carriers: list[ChannelSocket] = []  # for the channel and the request stream
+        self._relays: list[ChannelSocket] = []  # for the channel and the request stream
         self._server: StreamServer | None = None
         self._reported_reason: ExitReason | None = None  # the exit reason that the worker reported
         self._closed_silently = False  # the worker closed the socket without reporting one
         self._status: tuple[int | None] | None = None  # the exit status of the worker, once it has ended
-        self._output_said = 0
+        self._reported_output_bytes = 0
         self._cpu_ns = 0
         self._cpu_before = 0
         self._resident_before = 0
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._rest: tuple[HeldFile, Callable[[RestedGuest | Exception], object]] | None = None
+        self._snapshot_request: tuple[HeldFile, Callable[[WorkerSnapshot | Exception], object]] | None = None
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
         """See `Fiber.connect`."""
@@ -204,10 +204,10 @@ class IsolatedGuest:
     @property
     def output_used(self) -> int:
         """The bytes that the guest has printed. Output written directly to files is counted at exit."""
-        return max(self._output_said, 0 if self._server is None else self._server.written)
+        return max(self._reported_output_bytes, 0 if self._server is None else self._server.written)
 
     def held(self) -> int:
-        """Return the guest's memory size as last reported, or more if the worker has grown by more."""
+        """Return the guest's reported memory size, or the worker's measured growth if that is larger."""
         if self.worker is not None:
             self.size = max(self.size, self.worker.resident() - self._resident_before - MEMORY_SLACK_BYTES)
         return self.size
@@ -215,7 +215,7 @@ class IsolatedGuest:
     @property
     def state(self) -> Literal["ready", "running", "waiting", "parked", "ended"]:
         """The guest's state, as in `Fiber.state`."""
-        if self._over:
+        if self._closed:
             return "ended"
         return "ready" if self.worker is None else self.worker.state()
 
@@ -252,11 +252,11 @@ class IsolatedGuest:
         if self.limits.cpu is not None:
             self._watch_cpu(self.limits.cpu)
 
-    def _carry(self, channel: Channel, files: list[int], passed: list[socket.socket]) -> None:
+    def _relay_channel(self, channel: Channel, files: list[int], passed: list[socket.socket]) -> None:
         """Relay a channel over a socket, whose other end is sent with the task."""
         own, other = socket.socketpair()
         other.setblocking(False)
-        self._carriers.append(ChannelSocket(own, channel, self._finish))
+        self._relays.append(ChannelSocket(own, channel, self._finish))
         files.append(other.fileno())
         passed.append(other)
 
@@ -267,10 +267,10 @@ class IsolatedGuest:
         channel = application = None
         if self._channel is not None:
             channel = self._channel[1:]
-            self._carry(self._channel[0], files, passed)
+            self._relay_channel(self._channel[0], files, passed)
         if self._requests is not None:
             application = self._requests[1]
-            self._carry(self._requests[0], files, passed)
+            self._relay_channel(self._requests[0], files, passed)
         task = Task(
             cid=program.cid.binary,
             size=program.size,
@@ -296,9 +296,10 @@ class IsolatedGuest:
         self._timers[what] = asyncio.get_running_loop().call_later(seconds, call)
 
     def _watch_cpu(self, allowed: float) -> None:
-        """End the guest when its CPU time is used up.
+        """End the guest if its CPU time is used up, or else schedule the next check.
 
-        The next check is after the remaining time, because one thread cannot use it up any sooner.
+        A single thread cannot use CPU time faster than real time, so the check is delayed by the remaining
+        CPU time.
         """
         left = allowed - self.cpu_ns / 1e9
         if left < 0:
@@ -307,7 +308,7 @@ class IsolatedGuest:
             self._call_later("cpu", max(left, 0.001), partial(self._watch_cpu, allowed))
 
     def end(self, reason: ExitReason) -> None:
-        """Kill the guest. The first reason wins."""
+        """Kill the guest. If this is called more than once, the first exit reason is kept."""
         if self.ending is not None:
             return
         self.ending = reason
@@ -334,26 +335,26 @@ class IsolatedGuest:
         """Return the compiled code of one of the program's Python files."""
         return self.program.module_code(asker, path)
 
-    def take_at_rest(self, callback: Callable[[RestedGuest | Exception], object]) -> None:
+    def take_at_rest(self, callback: Callable[[WorkerSnapshot | Exception], object]) -> None:
         """Like `resumed.take_at_rest`, but `callback` is called on the event loop."""
         from wetware.wasm.isolation.rested import new_file
 
         if self._server is None:
-            callback(LocalError("this session has not begun yet, or has ended"))
+            callback(LocalError("this session has not started yet, or has ended"))
             return
         file = new_file(self.limits)
-        self._rest = file, callback
-        self._server.ask_to_rest(os.fdopen(os.dup(file.descriptor), "wb"))
+        self._snapshot_request = file, callback
+        self._server.request_snapshot(os.fdopen(os.dup(file.descriptor), "wb"))
 
     def rested(self, content: bytes) -> None:
-        from wetware.wasm.isolation.rested import RestedGuest
+        from wetware.wasm.isolation.rested import WorkerSnapshot
 
-        if self._rest is None:
-            raise MessageError("an unrequested snapshot")
-        (file, callback), self._rest = self._rest, None
+        if self._snapshot_request is None:
+            raise MessageError("the worker sent a snapshot that was not requested")
+        (file, callback), self._snapshot_request = self._snapshot_request, None
         program: Any = self.program
         try:
-            callback(RestedGuest(program, file, content))
+            callback(WorkerSnapshot(program, file, content))
         except LocalError as error:
             callback(error)
 
@@ -367,7 +368,7 @@ class IsolatedGuest:
     def ended(self, reported: Any) -> None:
         try:
             self._reported_reason = reason_of(reported)
-            self._output_said, self.memory_bytes = int(reported["output"]), int(reported["memory"])
+            self._reported_output_bytes, self.memory_bytes = int(reported["output"]), int(reported["memory"])
         except (MessageError, KeyError, TypeError, ValueError) as error:
             self.refused(error)
         else:
@@ -382,28 +383,28 @@ class IsolatedGuest:
     def lost(self) -> None:
         """Record that the worker closed its socket without reporting an exit reason."""
         self._closed_silently = True
-        self._explain()
+        self._finish_after_disconnect()
 
     def worker_ended(self, status: int | None) -> None:
         """Record the worker's exit status, as from `os.waitstatus_to_exitcode`; None if it is unknown."""
         self._status = (status,)
         if status != 0 and self._server is not None:
             self._server.discard()
-        self._explain()
+        self._finish_after_disconnect()
 
-    def _explain(self) -> None:
+    def _finish_after_disconnect(self) -> None:
         if self._closed_silently and self.ending is not None:
             self._finish()
         elif self._closed_silently and self._status is not None and self._reported_reason is None:
-            self.ending = _crash(self._status[0], self.limits)
+            self.ending = _crash_reason(self._status[0], self.limits)
             self._finish()
 
     def _finish(self) -> None:
-        """Report the end, once the reason is known and the channels have delivered the guest's bytes."""
+        """Report the exit, once its reason is known and the channels have delivered the guest's bytes."""
         reason = self.ending or self._reported_reason
         if reason is None or self._ended is None:
             return
-        if self.ending is None and not all(carrier.over for carrier in self._carriers):
+        if self.ending is None and not all(carrier.over for carrier in self._relays):
             return
         report, self._ended = self._ended, None
         self.cpu_ns, self.held()
@@ -412,18 +413,18 @@ class IsolatedGuest:
 
     def close(self) -> None:
         """Kill the worker, and close the guest's streams and channels."""
-        self._over = True
+        self._closed = True
         for timer in self._timers.values():
             timer.cancel()
         if self._server is not None:
-            self._output_said, self._cpu_ns = self.output_used, self.cpu_ns
+            self._reported_output_bytes, self._cpu_ns = self.output_used, self.cpu_ns
             self._server.close()
             self._server = None
         if self.worker is not None:
             self.worker.close()
             self.worker = None
         self.network = None
-        for carrier in self._carriers:
+        for carrier in self._relays:
             carrier.close()
         for carried in (self._channel, self._requests):
             if carried is not None:  # so that the host sees the channel close
@@ -448,13 +449,13 @@ def _stream(stream: Input | Output, files: list[int]) -> Stream:
     return Stream("node", stream.filetype)
 
 
-def _crash(status: int | None, limits: Limits) -> ExitReason:
+def _crash_reason(status: int | None, limits: Limits) -> ExitReason:
     """Return the exit reason for a worker that died without being killed by the node."""
     if status is None:
-        return Trapped("its worker was lost with the server that workers are forked from")
+        return Trapped("its worker was lost because the fork server exited")
     if status == -signal.SIGXCPU:
         return Limit("cpu", None, limits.cpu)
     if status < 0:
         name = signal.Signals(-status).name if -status in set(signal.Signals) else f"signal {-status}"
         return Trapped(f"its worker was ended by {name}")
-    return Trapped(f"its worker ended with {status}")
+    return Trapped(f"its worker exited with status {status}")

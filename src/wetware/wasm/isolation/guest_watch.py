@@ -27,7 +27,7 @@ TICK_SECONDS: Final = 0.01
 MAX_IDLE_TICKS: Final = 50
 
 
-class Watched(Protocol):
+class Pollable(Protocol):
     """An object that the watch thread polls."""
 
     def show(self, *, last: bool = False) -> bool:
@@ -43,26 +43,26 @@ class GuestWatch:
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
-        self._watched: Watched | None = None
-        self._news = threading.Event()
+        self._watched: Pollable | None = None
+        self._wakeup = threading.Event()
         self._never = threading.Event()  # never set: a sleep that uses only permitted system calls
         threading.Thread(target=self._run, name="ww-watch", daemon=True).start()
 
-    def rouse(self, watched: Watched) -> None:
+    def start_watching(self, watched: Pollable) -> None:
         """Start polling an object."""
-        if not self._news.is_set():
+        if not self._wakeup.is_set():
             self._watched = watched
-            self._news.set()
+            self._wakeup.set()
 
     def _run(self) -> None:
-        while self._news.wait():
+        while self._wakeup.wait():
             watched = self._watched
             assert watched is not None
             idle = 0
             while idle < MAX_IDLE_TICKS:
                 self._never.wait(TICK_SECONDS)
                 idle = 0 if watched.show() else idle + 1
-            self._news.clear()
+            self._wakeup.clear()
             for _ in range(3):  # the guest may be about to write, or to compute
                 watched.show(last=True)
                 self._never.wait(TICK_SECONDS)
@@ -80,36 +80,37 @@ class Slices:
     def __init__(self, fiber: Fiber, watch: GuestWatch) -> None:
         self._fiber = fiber
         self._watch = watch
-        self._computes = False
+        self._is_computing = False
         self.lock = watch.lock
 
-    def rouse(self, _output: object = None) -> None:
+    def start_watching(self, _output: object = None) -> None:
         """Make the watch start ending the guest's slices."""
-        self._computes = True
-        self._watch.rouse(self)
+        self._is_computing = True
+        self._watch.start_watching(self)
 
     def begin(self) -> None:
         """Record that the guest has started computing."""
         if self._fiber.interrupt is not None or self._fiber.gathered is not None:
-            self.rouse()
+            self.start_watching()
 
     def end(self) -> None:
         """Record that the guest has stopped computing."""
-        self._computes = False
+        self._is_computing = False
 
     def show(self, *, last: bool = False) -> bool:
-        """End the current slice if the guest is computing, and return whether it is."""
-        if self._computes:
+        """End the current slice if the guest is computing. Return True if it is computing."""
+        if self._is_computing:
             self._fiber.program.engine.tick()
             if last:
-                self._watch.rouse(self)
-        return self._computes
+                self._watch.start_watching(self)
+        return self._is_computing
 
 
 class Signals(Slices):
-    """The equivalent for native code without epochs: the running guest is signalled when the node sends data.
+    """Interrupts a guest whose native code has no epochs, by signalling it when the node sends data.
 
-    Its handler then asks the host whether that is an interrupt request (`guest/interruption.py`).
+    The guest's signal handler then asks the host whether the data is an interrupt request
+    (`guest/interruption.py`).
 
     Args:
         news: The descriptor that becomes readable when the node sends data.
@@ -117,14 +118,14 @@ class Signals(Slices):
 
     def __init__(self, fiber: Fiber, watch: GuestWatch, news: int) -> None:
         super().__init__(fiber, watch)
-        self._asked = False
+        self._stdin_ready = False
         self._poller = select.poll()
         self._poller.register(news, select.POLLIN)
 
     def begin(self) -> None:
         """Like `Slices.begin`. If stdin has data, the guest is signalled until it has read it."""
         fiber = self._fiber
-        self._asked = fiber.interrupt is not None and fiber.inputs[0].available(fiber) is not None
+        self._stdin_ready = fiber.interrupt is not None and fiber.inputs[0].available(fiber) is not None
         super().begin()
 
     def end(self) -> None:
@@ -133,14 +134,14 @@ class Signals(Slices):
             super().end()
 
     def show(self, *, last: bool = False) -> bool:
-        """Signal the guest and flush its output if it is computing, and return whether it is."""
+        """Signal a computing guest, and flush its output. Return True if the guest is computing."""
         with self.lock:
             interrupt = self._fiber.interrupt
-            if self._computes and interrupt is not None and (self._asked or self._poller.poll(0)):
+            if self._is_computing and interrupt is not None and (self._stdin_ready or self._poller.poll(0)):
                 interrupt()
         gathered = self._fiber.gathered
         if gathered is not None:
             gathered.show(last=last)
-        if last and self._computes:
-            self._watch.rouse(self)
-        return self._computes
+        if last and self._is_computing:
+            self._watch.start_watching(self)
+        return self._is_computing

@@ -27,11 +27,11 @@ __all__ = ["Directory", "MessageError", "Messages", "Stream", "Task", "message",
 
 # --- from the worker ---
 WRITE: Final = 1
-"""A descriptor (one byte), and the bytes written there."""
+"""A write to an output. The payload is the descriptor (one byte), followed by the data."""
 SHOW: Final = 2
-"""A descriptor whose output should be flushed, because the guest is about to wait."""
+"""A request to flush an output, because the guest is about to wait. The payload is the descriptor."""
 CLOSE: Final = 3
-"""A descriptor that the guest has closed."""
+"""A notice that the guest has closed a stream. The payload is the descriptor."""
 READ: Final = 4
 """The maximum number of stdin bytes that the guest wants (u32); answered by `INPUT`."""
 POLL_INPUT: Final = 5
@@ -41,15 +41,15 @@ ENDED: Final = 6
 HOLDS: Final = 7
 """The size of the guest's memory in bytes (u64); sent before the guest waits, if it has changed."""
 CODE: Final = 8
-"""The name of a Python module's file whose compiled code the guest wants; answered by `MODULE`."""
+"""A request for the compiled code of a Python file, by file name; answered by `MODULE`."""
 LOOKUP: Final = 9
 """A host name to resolve; answered by `ADDRESSES`."""
 CONNECT: Final = 10
-"""A number for the connection, a port (u32 each), and the address; answered by `CONNECTED`."""
+"""A request to connect: the connection id and port (u32 each), and the address; answered by `CONNECTED`."""
 HANG_UP: Final = 11
-"""The number of a connection (u32) whose socket the guest has closed."""
+"""A notice that the guest has closed a connection. The payload is the connection id (u32)."""
 RESTED: Final = 12
-"""The snapshot is in the file from `REST`: three sizes (u64 each), or an error message."""
+"""A notice that the requested snapshot is written. The payload is three sizes (u64), or an error message."""
 # --- from the node ---
 TASK: Final = 16
 INPUT: Final = 17
@@ -57,18 +57,21 @@ INPUT: Final = 17
 AVAILABLE: Final = 18
 """The number of bytes available on stdin (u32); 0 at EOF."""
 BROKEN: Final = 19
-"""A descriptor that accepts no more writes (one byte), and the errno (u32)."""
+"""A notice that an output accepts no more writes.
+
+The payload is the descriptor (one byte) and errno (u32).
+"""
 
 MODULE: Final = 20
 """A module's compiled code; empty if the guest must compile the module itself."""
 
 ADDRESSES: Final = 21
-"""The addresses of a name, as a JSON list of texts."""
+"""The resolved addresses of a host name, as a JSON list of strings."""
 CONNECTED: Final = 22
-"""The connection's number, and an error. If that is empty, the connected socket is attached."""
+"""The connection id, and an error message. If the message is empty, the connected socket is attached."""
 
 REST: Final = 23
-"""A request for a snapshot when the guest is next idle. The file for it is attached."""
+"""A request for a snapshot when the guest is next idle. The snapshot file is attached."""
 
 MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of output bytes in one message."""
@@ -76,7 +79,7 @@ MAX_MESSAGE_BYTES: Final = 256 * 1024
 """The maximum size of any message from a worker."""
 U32: Final = struct.Struct("<I")
 U64: Final = struct.Struct("<Q")
-_HEAD: Final = struct.Struct("<BI")
+_HEADER: Final = struct.Struct("<BI")
 _MAX_TEXT_LENGTH: Final = 4096
 
 
@@ -86,7 +89,7 @@ class MessageError(Exception):
 
 def message(kind: int, content: bytes | bytearray | memoryview = b"") -> bytes:
     """Encode a message."""
-    return b"".join((_HEAD.pack(kind, len(content)), content))
+    return b"".join((_HEADER.pack(kind, len(content)), content))
 
 
 class Messages:
@@ -103,27 +106,27 @@ class Messages:
 
     def __iter__(self) -> Iterator[tuple[int, bytes]]:
         """Remove and yield the complete messages. Raises `MessageError`."""
-        while len(self._buffer) >= _HEAD.size:
-            kind, length = _HEAD.unpack_from(self._buffer)
+        while len(self._buffer) >= _HEADER.size:
+            kind, length = _HEADER.unpack_from(self._buffer)
             if length > self._max_bytes:
-                raise MessageError(f"a message of {length} bytes")
-            end = _HEAD.size + length
+                raise MessageError(f"a message of {length} bytes exceeds the size limit")
+            end = _HEADER.size + length
             if len(self._buffer) < end:
                 return
-            content = bytes(memoryview(self._buffer)[_HEAD.size : end])
+            content = bytes(memoryview(self._buffer)[_HEADER.size : end])
             del self._buffer[:end]
             yield kind, content
 
 
 @dataclass(frozen=True, slots=True)
 class Stream:
-    """One of the standard streams of a guest.
+    """One of a guest's standard streams.
 
     Attributes:
-        kind: "node" where the node reads or writes it, "bytes" for a content, "file" for an open file that
-            came with the task, "null" for nothing.
-        filetype: the file type that the guest sees.
-        content: the content of a stream of the kind "bytes".
+        kind: "node" if the node relays the stream, "bytes" for fixed content, "file" for an open file that is
+            attached to the task, or "null" for an empty stream.
+        filetype: The file type that the guest sees.
+        content: The content of a "bytes" stream.
     """
 
     kind: str
@@ -190,4 +193,4 @@ def reason_of(fields: Any) -> ExitReason:
             return Limit(str(fields["which"])[:64], used, allowed, str(fields["then"])[:_MAX_TEXT_LENGTH])
     except (KeyError, TypeError, ValueError, OverflowError, LocalError) as error:
         raise MessageError(f"invalid exit reason ({error!r})") from None
-    raise MessageError(f"an end of kind {kind!r}")
+    raise MessageError(f"the exit reason has the unknown kind {kind!r}")

@@ -40,7 +40,7 @@ class NetworkServer:
     def __init__(self, network: Network, send: Callable[[int, bytes, socket.socket | None], None]) -> None:
         self._network = network
         self._send = send
-        self._begun: dict[int, Connecting] = {}
+        self._pending: dict[int, Connecting] = {}
         self._hung_up: set[int] = set()
         self._open: dict[int, tuple[Connecting, ChannelSocket]] = {}
 
@@ -54,22 +54,22 @@ class NetworkServer:
             self._hang_up(U32.unpack(content)[0])
             return
         if len(content) < 2 * U32.size:
-            raise MessageError("a connection to nowhere")
+            raise MessageError("a connection request is truncated")
         number, port = U32.unpack_from(content)[0], U32.unpack_from(content, U32.size)[0]
-        if number in self._begun or number in self._open or not 0 < port < 1 << 16:
-            raise MessageError("a connection that cannot be")
-        if len(self._begun) + len(self._open) >= MAX_CONNECTIONS:
+        if number in self._pending or number in self._open or not 0 < port < 1 << 16:
+            raise MessageError("a connection request has a duplicate id or an invalid port")
+        if len(self._pending) + len(self._open) >= MAX_CONNECTIONS:
             self._send(messages.CONNECTED, U32.pack(number) + b"new-socket-limit", None)
             return
         address = content[2 * U32.size :][:_MAX_NAME_BYTES].decode(errors="replace")
-        self._begun[number] = self._network.connect(address, port)
+        self._pending[number] = self._network.connect(address, port)
 
     def look(self, waker: Waker) -> None:
-        """Report the connections that have succeeded or failed to the worker."""
-        for number, connecting in list(self._begun.items()):
+        """Tell the worker which pending connections have succeeded or failed."""
+        for number, connecting in list(self._pending.items()):
             if not connecting.ready(waker):
                 continue
-            del self._begun[number]
+            del self._pending[number]
             if connecting.channel is None:
                 self._send(messages.CONNECTED, U32.pack(number) + connecting.problem.encode(), None)
                 continue
@@ -81,7 +81,7 @@ class NetworkServer:
 
     def _hang_up(self, number: int) -> None:
         """Close a connection whose socket the guest has closed, after sending the bytes already written."""
-        begun = self._begun.pop(number, None)
+        begun = self._pending.pop(number, None)
         if begun is not None:
             begun.close()
         elif number in self._open:
@@ -99,5 +99,5 @@ class NetworkServer:
 
     def close(self) -> None:
         """Close every connection: the guest has ended."""
-        for number in (*self._begun, *self._open):
+        for number in (*self._pending, *self._open):
             self._hang_up(number)

@@ -30,7 +30,7 @@ def socket_of(descriptor: int) -> socket.socket:
     return socket.socket(socket.AF_UNIX, socket.SOCK_STREAM, 0, descriptor)
 
 
-class _Connecting:
+class _ConnectionAttempt:
     """One connection attempt. Implements `wasi2.network.Connecting`."""
 
     __slots__ = ("_hang_up", "channel", "problem")
@@ -51,17 +51,17 @@ class _Connecting:
 
 
 class NodeNetwork:
-    """The `wasi2.network.Network` of workers.
+    """The implementation of `wasi2.network.Network` that is used in workers.
 
     Args:
-        link: the link to the node.
-        carry: makes a channel of a socket, whose bytes the worker carries from then on.
+        link: The link to the node.
+        carry: Wraps a socket in a channel, whose bytes the worker then relays.
     """
 
     def __init__(self, link: Link, carry: Callable[[socket.socket], Channel]) -> None:
         self._link = link
         self._carry = carry
-        self._connecting: dict[int, _Connecting] = {}
+        self._connecting: dict[int, _ConnectionAttempt] = {}
         self._count = 0
         self._found: list[list[str]] = []  # the response, once it has arrived
         self.news = False
@@ -69,25 +69,25 @@ class NodeNetwork:
     def lookup(self, name: str) -> list[str]:
         """Resolve a name. This blocks the thread, as the guest is waiting anyway."""
         self._found.clear()
-        self._ask(messages.LOOKUP, name.encode(errors="replace"))
+        self._send_request(messages.LOOKUP, name.encode(errors="replace"))
         while not self._found:
             select.select([self._link], [], [])
             self._link.receive()
         return self._found.pop()
 
-    def connect(self, address: str, port: int) -> _Connecting:
+    def connect(self, address: str, port: int) -> _ConnectionAttempt:
         self._count += 1
         number = U32.pack(self._count)
-        connecting = _Connecting(partial(self._ask, messages.HANG_UP, number))
+        connecting = _ConnectionAttempt(partial(self._send_request, messages.HANG_UP, number))
         self._connecting[self._count] = connecting
-        self._ask(messages.CONNECT, number + U32.pack(port) + address.encode())
+        self._send_request(messages.CONNECT, number + U32.pack(port) + address.encode())
         return connecting
 
     def stirred(self, _waker: Waker) -> bool:
         news, self.news = self.news, False
         return news
 
-    def _ask(self, kind: int, content: bytes) -> None:
+    def _send_request(self, kind: int, content: bytes) -> None:
         self._link.drain()
         self._link.send(kind, content)
         self._link.drain()

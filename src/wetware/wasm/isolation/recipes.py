@@ -80,11 +80,11 @@ class Engines:
 
 @dataclass(frozen=True, slots=True)
 class CoreRecipe:
-    """The recipe of a core module.
+    """The recipe for a core module.
 
     Attributes:
-        needs: the imports and declarations of the module.
-        budget: the caps of its memories and tables.
+        needs: The module's imports and declarations.
+        budget: The size limits of its memories and tables.
     """
 
     needs: Needs
@@ -100,11 +100,11 @@ class CoreRecipe:
 
 @dataclass(frozen=True, slots=True)
 class ComponentRecipe:
-    """The recipe of a component.
+    """The recipe for a component.
 
     Attributes:
-        info: the declarations of the component.
-        command: whether code that is the node's has the configuration of commands.
+        info: The component's declarations.
+        command: Whether the node compiled the code with the `COMMAND` engine configuration.
     """
 
     info: ComponentInfo
@@ -122,16 +122,16 @@ class ComponentRecipe:
 
 @dataclass(frozen=True, slots=True)
 class PythonRecipe:
-    """The recipe of a Python program, whose native code is that of its interpreter.
+    """The recipe for a Python program. The native code is the interpreter's.
 
     Attributes:
-        interpreter: the interpreter's name (its CID), in binary form.
-        memories, tables: the memories and tables that the interpreter defines.
-        landmarks: known places in the interpreter's memory.
-        sources: the program's files, as the engine takes them.
-        worker: whether the native code was compiled for workers.
-        modules: the names of the core modules that the interpreter imports.
-        command: whether code that is the node's has the configuration of commands.
+        interpreter: The interpreter's CID, in binary form.
+        memories, tables: The memories and tables that the interpreter defines.
+        landmarks: Known addresses in the interpreter's memory.
+        sources: The program's files, encoded for the engine.
+        worker: Whether the native code was compiled for workers.
+        modules: The names of the core modules that the interpreter imports.
+        command: Whether the node compiled the code with the `COMMAND` engine configuration.
     """
 
     interpreter: bytes
@@ -189,7 +189,7 @@ class ResumedRecipe:
 
     @property
     def files(self) -> int:
-        """The number of files: those of the program, and one with the changed pages."""
+        """The number of attached files: the program's files, plus one that holds the changed pages."""
         return self.python.files + 1
 
     def make(self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str) -> Program:

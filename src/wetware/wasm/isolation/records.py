@@ -5,8 +5,8 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-__all__ = ["LIVES", "RECORD"]
+__all__ = ["RECORD", "STILL_RUNNING"]
 
 RECORD: Final = struct.Struct("<IIi")
-"""A worker's id, its pid, and its exit status as from `os.waitstatus_to_exitcode`, or `LIVES`."""
-LIVES: Final = -(1 << 31)
+"""A worker's id, its pid, and its exit status as from `os.waitstatus_to_exitcode`, or `STILL_RUNNING`."""
+STILL_RUNNING: Final = -(1 << 31)

@@ -19,7 +19,7 @@ from wetware.errors import LocalError, WetwareError
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.linux import memfd_create, seal_size
-from wetware.wasm.memory_image import MemoryImage, Part, Run, laid_over
+from wetware.wasm.memory_image import MemoryImage, Part, Run, overlay_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, files_of
 from wetware.wasm.written_pages import PAGE, HeldFile
@@ -30,14 +30,14 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.wasm.python.program import PythonProgram
 
-__all__ = ["RestedGuest", "Writing", "new_file"]
+__all__ = ["SnapshotWriter", "WorkerSnapshot", "new_file"]
 
 _MAX_EXTRA_BYTES: Final = layout.MAX_DESCRIPTION + layout.MAX_CONTENT
-"""The maximum size of a snapshot other than its pages."""
+"""The maximum size of a snapshot, excluding its memory pages."""
 
 
 # --- in the worker
-class Writing:
+class SnapshotWriter:
     """Writes an idle guest's snapshot to the node's file, and notifies the node (`RESTED`)."""
 
     def __init__(self, link: Link, file: int) -> None:
@@ -47,11 +47,11 @@ class Writing:
 
     def __call__(self, fiber: Guest) -> None:
         try:
-            told = b"".join(map(U64.pack, _write(fiber, self._file)))
+            report = b"".join(map(U64.pack, _write(fiber, self._file)))
         except (OSError, WetwareError) as error:
-            told = str(error).encode()[: messages.MAX_CHUNK_BYTES]
+            report = str(error).encode()[: messages.MAX_CHUNK_BYTES]
         os.close(self._file)
-        while not self._link.send(messages.RESTED, told):
+        while not self._link.send(messages.RESTED, report):
             self._link.drain()
 
 
@@ -88,23 +88,23 @@ def new_file(limits: Limits) -> HeldFile:
     return held
 
 
-class RestedGuest:
+class WorkerSnapshot:
     """A snapshot that a worker has written to a file.
 
     Args:
         program: The guest's program.
         file: The file.
-        told: The worker's `RESTED` message.
+        report: The worker's `RESTED` message.
     """
 
-    def __init__(self, program: PythonProgram, file: HeldFile, told: bytes) -> None:
-        if len(told) != 3 * U64.size:
-            raise LocalError(f"the session cannot be saved: {told.decode(errors='replace')[:200]}")
+    def __init__(self, program: PythonProgram, file: HeldFile, report: bytes) -> None:
+        if len(report) != 3 * U64.size:
+            raise LocalError(f"the session cannot be saved: {report.decode(errors='replace')[:200]}")
         self._program = program
         self._file = file
-        self._sizes = [U64.unpack_from(told, at * U64.size)[0] for at in range(3)]
+        self._sizes = [U64.unpack_from(report, at * U64.size)[0] for at in range(3)]
         if sum(self._sizes) > os.fstat(file.descriptor).st_size or sum(self._sizes[1:]) > _MAX_EXTRA_BYTES:
-            raise MessageError("a state that does not fit its file")
+            raise MessageError("the reported snapshot size exceeds the size of its file")
 
     def state(self) -> State:
         """Copy the state out of the worker's file. Raises `InvalidSessionError`."""
@@ -121,7 +121,7 @@ class RestedGuest:
             Run(begin * PAGE, count * PAGE, self._file, first * PAGE)
             for begin, count, _, first in found.pages
         ]
-        theirs = MemoryImage(image.file, laid_over(image.runs, runs), found.memory)
+        theirs = MemoryImage(image.file, overlay_runs(image.runs, runs), found.memory)
         return State(
             program=self._program if start is None else start.program,
             name=found.name,

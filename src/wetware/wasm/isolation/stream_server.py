@@ -39,7 +39,7 @@ _MAX_READ_BYTES: Final = 256 * 1024
 class Listener(Protocol):
     """The receiver of a worker's messages about its guest.
 
-    One of `ended`, `lost` and `refused` is called, once.
+    Exactly one call of `ended`, `lost` or `refused` is made.
     """
 
     def holds(self, count: int) -> None:
@@ -48,7 +48,7 @@ class Listener(Protocol):
     def module_code(self, asker: StreamServer, path: str) -> bytes | None:
         """See `Program.module_code`."""
 
-    def rested(self, told: bytes) -> None:
+    def rested(self, report: bytes) -> None:
         """Handle the worker's report of a snapshot, or of its failure. Raises `MessageError`."""
 
     def ended(self, reported: Any) -> None:
@@ -62,18 +62,18 @@ class Listener(Protocol):
 
 
 class StreamServer:
-    """Serves one worker.
+    """Serves the streams of one worker.
 
     Args:
-        connection: the socket to the worker.
-        inputs: the guest's inputs, by descriptor; a stream that the guest closes is taken out.
-        outputs: the guest's outputs, likewise.
-        listener: the receiver of all other messages.
-        network: the network that the guest's sockets reach, if there is one.
+        connection: The socket to the worker.
+        inputs: The guest's inputs, by descriptor. A stream is removed when the guest closes it.
+        outputs: The guest's outputs, by descriptor.
+        listener: The receiver of all other messages.
+        network: The network that the guest's sockets reach, if there is one.
 
     Attributes:
-        written: the number of bytes that the guest has written.
-        cpu_ns: the CPU time that other processes have spent for the guest, in nanoseconds.
+        written: The number of bytes that the guest has written.
+        cpu_ns: The CPU time that other processes have spent for the guest, in nanoseconds.
     """
 
     def __init__(
@@ -95,9 +95,9 @@ class StreamServer:
         self._received = Messages()
         self._pending: tuple[int, bytes] | None = None  # the message that is waiting for output space
         self._stdin_request: tuple[int, int] | None = None  # the guest's request for stdin: kind and limit
-        self._wanted: str | None = None  # the module whose code the guest waits for
+        self._requested_module: str | None = None  # the module whose code the guest waits for
         self._unsent = b""
-        self._passing: deque[tuple[bytes, socket.socket | IO[bytes] | None]] = deque()
+        self._messages_with_files: deque[tuple[bytes, socket.socket | IO[bytes] | None]] = deque()
         self._network = None if network is None else NetworkServer(network, self._send)
         self._reading = False
         self._discarding = False
@@ -110,14 +110,14 @@ class StreamServer:
         self._flush()
         self._read(on=True)
 
-    def _is_over(self) -> bool:
+    def _is_closed(self) -> bool:
         """Return whether `close` has been called, possibly by a callee."""
         return self._closed
 
     def discard(self) -> None:
         """Drop output that would have to wait, because the guest was killed."""
         self._discarding = True
-        self._work()
+        self._handle_messages()
 
     def close(self) -> None:
         """Stop serving."""
@@ -142,7 +142,7 @@ class StreamServer:
 
     def _retry(self) -> None:
         self._woken = False
-        self._work()
+        self._handle_messages()
 
     # --- the socket ---
     def _read(self, *, on: bool) -> None:
@@ -162,61 +162,61 @@ class StreamServer:
             content = b""
         if content:
             self._received.add(content)
-            self._work()
+            self._handle_messages()
         else:
             self.close()
             self._listener.lost()
 
-    def ask_to_rest(self, file: IO[bytes]) -> None:
+    def request_snapshot(self, file: IO[bytes]) -> None:
         """Ask the worker to write a snapshot to a file when the guest is next idle."""
         self._send(messages.REST, b"", file)
 
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
-        if file is None and not self._passing:
+        if file is None and not self._messages_with_files:
             self._unsent += message(kind, content)
         else:
-            self._passing.append((message(kind, content), file))
+            self._messages_with_files.append((message(kind, content), file))
         self._flush()
 
-    def _pass(self) -> None:
-        """Send the next message from the queue for attached files. Nothing else may be waiting to be sent."""
-        content, file = self._passing[0]
+    def _send_with_file(self) -> None:
+        """Send the next queued message with its attached file. All earlier bytes must already be sent."""
+        content, file = self._messages_with_files[0]
         sent = socket.send_fds(self._socket, [content], [] if file is None else [file.fileno()])
-        self._passing.popleft()
+        self._messages_with_files.popleft()
         self._unsent = content[sent:]
         if file is not None:
             file.close()
 
     def _flush(self) -> None:
-        waiting = bool(self._unsent or self._passing)
+        waiting = bool(self._unsent or self._messages_with_files)
         try:
-            while self._unsent or self._passing:
+            while self._unsent or self._messages_with_files:
                 if self._unsent:
                     self._unsent = self._unsent[self._socket.send(self._unsent) :]
                 else:
-                    self._pass()
+                    self._send_with_file()
         except BlockingIOError:
             self._loop.add_writer(self._socket, self._writable)
             return
         except OSError:
-            self._passing.clear()
+            self._messages_with_files.clear()
             self._unsent = b""  # the worker is gone, as `_readable` will find, too
         if waiting:
             self._loop.remove_writer(self._socket)
 
     def _writable(self) -> None:
         self._flush()
-        self._work()
+        self._handle_messages()
 
     # --- messages of the worker ---
-    def _work(self) -> None:
-        """Handle the received messages, as far as the streams have space."""
-        if self._is_over():
+    def _handle_messages(self) -> None:
+        """Handle received messages until none is left or an output is full."""
+        if self._is_closed():
             return
         try:
             if self._network is not None:
                 self._network.look(self)
-            self._give_code()
+            self._send_module_code()
             if self._stdin_request is not None:
                 self._answer(*self._stdin_request)
             while (following := self._pending or next(iter(self._received), None)) is not None:
@@ -225,7 +225,7 @@ class StreamServer:
                     self._read(on=False)
                     return
                 self._pending = None
-                if self._is_over():
+                if self._is_closed():
                     return
         except MessageError as error:
             self.close()
@@ -247,8 +247,8 @@ class StreamServer:
             self._network.ask(kind, content)
             self._network.look(self)
         elif kind == messages.CODE:
-            self._wanted = content.decode(errors="replace")
-            self._give_code()
+            self._requested_module = content.decode(errors="replace")
+            self._send_module_code()
         elif kind == messages.HOLDS and len(content) == U64.size:
             self._listener.holds(U64.unpack(content)[0])
         elif kind == messages.RESTED:
@@ -256,7 +256,7 @@ class StreamServer:
         elif kind == messages.ENDED:
             self._end(content)
         else:
-            raise MessageError(f"a message of kind {kind}")
+            raise MessageError(f"a message of kind {kind} is unknown or malformed")
         return True
 
     def _write(self, descriptor: int, content: bytes) -> bool:
@@ -308,12 +308,12 @@ class StreamServer:
         else:
             self._send(messages.AVAILABLE, U32.pack(min(available, _MAX_READ_BYTES)))
 
-    def _give_code(self) -> None:
+    def _send_module_code(self) -> None:
         """Send the guest the compiled code that it requested, once that is available."""
-        if self._wanted is not None and not self._unsent:
-            code = self._listener.module_code(self, self._wanted)
+        if self._requested_module is not None and not self._unsent:
+            code = self._listener.module_code(self, self._requested_module)
             if code is not None:
-                self._wanted = None
+                self._requested_module = None
                 self._send(messages.MODULE, code)
 
     def _end(self, content: bytes) -> None:

@@ -49,7 +49,7 @@ class Link:
     def __init__(self, connection: socket.socket) -> None:
         connection.setblocking(False)
         self._socket = connection
-        self._rest = b""
+        self._unsent = b""
         self._sent = 0
         self._received = Messages(max_bytes=1 << 32)
         self.outputs: dict[int, NodeOutput] = {}
@@ -66,15 +66,15 @@ class Link:
 
     @property
     def congested(self) -> bool:
-        """Whether bytes wait to be sent."""
-        return bool(self._rest)
+        """Whether there are unsent bytes."""
+        return bool(self._unsent)
 
     def send(self, kind: int, content: bytes = b"", waker: Waker | None = None) -> bool:
         """Send a message, at least in part. If that is not possible, return False and wake `waker` later."""
-        if self._rest and not self.flush():
+        if self._unsent and not self.flush():
             self.waiting = waker or self.waiting
             return False
-        self._rest = message(kind, content)
+        self._unsent = message(kind, content)
         self.flush()
         self._sent += 1
         if not self._sent % _SENDS_BETWEEN_POLLS:
@@ -84,8 +84,8 @@ class Link:
     def flush(self) -> bool:
         """Send the buffered bytes. Return True if all were sent."""
         try:
-            while self._rest:
-                self._rest = self._rest[self._socket.send(self._rest) :]
+            while self._unsent:
+                self._unsent = self._unsent[self._socket.send(self._unsent) :]
         except BlockingIOError:
             return False
         except OSError:  # the node is gone, so this process is about to be killed
@@ -133,7 +133,7 @@ class Link:
 
 
 class NodeCode:
-    """The compiled code of a Python program's modules, which the node keeps."""
+    """Fetches the compiled code of a Python program's modules from the node."""
 
     __slots__ = ("_answer", "_asked", "_link")
 
@@ -159,7 +159,7 @@ class NodeCode:
 
 
 class NodeInput:
-    """A stdin that the node reads."""
+    """A guest's stdin, relayed by the node."""
 
     __slots__ = ("_answer", "_asked", "_available", "_link", "filetype")
 
@@ -234,7 +234,7 @@ class NodeOutput:
         return len(piece)
 
     def add(self, content: bytes) -> None:
-        """Write all bytes, blocking as long as the node takes. Raises `OSError`."""
+        """Write all bytes, blocking until the node has accepted them. Raises `OSError`."""
         while content:
             self._check()
             piece, content = content[: messages.MAX_CHUNK_BYTES], content[messages.MAX_CHUNK_BYTES :]

@@ -20,7 +20,7 @@ from typing import Final
 __all__ = ["filter_program", "filters_calls", "restrict_calls"]
 
 # The numbers on x86_64 and aarch64, or None if the call does not exist. The most frequent come first.
-_ALWAYS: Final = {
+_BASE_SYSCALLS: Final = {
     "sendto": (44, 206),
     "recvfrom": (45, 207),
     "recvmsg": (47, 212),  # for receiving sockets from the node
@@ -70,7 +70,7 @@ _ALWAYS: Final = {
     "epoll_pwait": (281, 22),
     "eventfd2": (290, 19),
 }
-_FILES: Final = {
+_FILE_SYSCALLS: Final = {
     "ftruncate": (77, 46),
     "openat": (257, 56),
     "openat2": (437, 437),
@@ -124,7 +124,7 @@ _SECCOMP_FILTER_FLAG_TSYNC: Final = 1
 def filter_program(machine: str, pid: int, *, files: bool) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _MACHINES[machine]
-    allowed = [numbers[column] for numbers in (_ALWAYS | (_FILES if files else {})).values()]
+    allowed = [numbers[column] for numbers in (_BASE_SYSCALLS | (_FILE_SYSCALLS if files else {})).values()]
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _ERROR | _EPERM)
     # The calls whose arguments are checked: their numbers, and the instructions that decide them.
     closer = [

@@ -53,7 +53,7 @@ _MAX_DESCRIPTORS: Final = 253
 """The maximum number of descriptors in a message. An interpreter needs one per native module."""
 
 
-class Alone:
+class SingleFiberScheduler:
     """The scheduler for a single fiber. It also stands in for the clock, the event loop and its thread."""
 
     def __init__(self, link: Link) -> None:
@@ -61,7 +61,7 @@ class Alone:
         self._wake_at: int | None = None
         self._woken = False
         self._held = 0
-        self._carriers: list[_ChannelSocket] = []
+        self._relays: list[_ChannelSocket] = []
         self._network: NodeNetwork | None = None
         self.slices: Slices | None = None
         self.clock: Any = self
@@ -82,7 +82,7 @@ class Alone:
 
     def run_callbacks(self, fiber: Fiber) -> bool:
         """Handle the messages and bytes that have arrived. Return True if there were any."""
-        came = self._turn()
+        came = self._poll_once()
         fiber.woken = fiber.woken or came
         return came
 
@@ -99,7 +99,7 @@ class Alone:
     def carry(self, connection: socket.socket, *, connected: bool = True) -> Channel:
         """Return a channel for the guest that is backed by a socket."""
         channel = Channel(connected=connected, loop=cast("asyncio.AbstractEventLoop", self))
-        self._carriers.append(_ChannelSocket(connection, channel))
+        self._relays.append(_ChannelSocket(connection, channel))
         return channel
 
     def open_network(self) -> NodeNetwork:
@@ -109,19 +109,19 @@ class Alone:
 
     def finish(self) -> None:
         """Send the rest of the guest's bytes: the guest has ended."""
-        for carrier in self._carriers:
+        for carrier in self._relays:
             carrier.finish()
 
-    def _turn(self) -> bool:
+    def _poll_once(self) -> bool:
         """Handle messages and transfer bytes without blocking. Return True if anything arrived."""
         came = self._link.receive()
-        for carrier in list(self._carriers):
+        for carrier in list(self._relays):
             if carrier.turn():
                 came = True
                 if self._network is not None:
                     self._network.news = True
             if carrier.over:
-                self._carriers.remove(carrier)
+                self._relays.remove(carrier)
                 carrier.close()
         return came
 
@@ -143,7 +143,7 @@ class Alone:
                     if not self._woken:  # otherwise the event has already arrived, and waiting could hang
                         self._wait()
                 elif outcome != ENDED:
-                    self._turn()
+                    self._poll_once()
                     continue
             except LocalError as error:  # for example, a granted directory is gone
                 outcome, fiber.reason = ENDED, Trapped(str(error))
@@ -158,7 +158,7 @@ class Alone:
         link = self._link
         poller = select.poll()
         poller.register(link, select.POLLIN | (select.POLLOUT if link.congested else 0))
-        for carrier in self._carriers:
+        for carrier in self._relays:
             if interest := carrier.interest:
                 poller.register(carrier, interest)
         timeout = None
@@ -166,7 +166,7 @@ class Alone:
             timeout = max(0.0, (self._wake_at - time.monotonic_ns()) / 1e6)
         self._wake_at = None
         poller.poll(None if timeout is None else min(timeout, _MAX_WAIT_MS))
-        self._turn()
+        self._poll_once()
         link.flush()
 
 
@@ -180,8 +180,8 @@ class _ChannelSocket:
     def __init__(self, connection: socket.socket, channel: Channel) -> None:
         self._socket = connection
         self._channel = channel
-        self._rest = b""
-        self._over = False  # the guest has stopped writing
+        self._unsent = b""
+        self._write_closed = False  # the guest has stopped writing
         self._reads = True
         self._writes = True
         channel.receive(self._send, self._end)
@@ -192,13 +192,13 @@ class _ChannelSocket:
     @property
     def interest(self) -> int:
         return (select.POLLIN if self._reads and self._has_space() else 0) | (
-            select.POLLOUT if self._rest else 0
+            select.POLLOUT if self._unsent else 0
         )
 
     @property
     def over(self) -> bool:
         """Whether no more bytes can cross the socket."""
-        return (self._over or not self._writes) and not self._rest and self._channel.reader.closed
+        return (self._write_closed or not self._writes) and not self._unsent and self._channel.reader.closed
 
     def close(self) -> None:
         self._socket.close()
@@ -207,33 +207,33 @@ class _ChannelSocket:
         return self._channel.unread < _RECEIVE_BYTES
 
     def _send(self, content: bytes) -> None:
-        self._rest += content
+        self._unsent += content
         self._flush()
-        if self._rest:
+        if self._unsent:
             self._channel.pause()
 
     def _flush(self) -> bool:
-        if not self._rest or not self._writes:
+        if not self._unsent or not self._writes:
             return False
         try:
-            sent = self._socket.send(self._rest)
+            sent = self._socket.send(self._unsent)
         except BlockingIOError:
             return False
         except OSError:
             self._writes = False
-            self._rest = b""
+            self._unsent = b""
             self._channel.close()
             return True
-        self._rest = self._rest[sent:]
-        if not self._rest:
+        self._unsent = self._unsent[sent:]
+        if not self._unsent:
             self._channel.resume()
-            if self._over:
+            if self._write_closed:
                 self._shut()
         return True
 
     def _end(self) -> None:
-        self._over = True
-        if not self._rest:
+        self._write_closed = True
+        if not self._unsent:
             self._shut()
 
     def _shut(self) -> None:
@@ -260,7 +260,7 @@ class _ChannelSocket:
 
     def finish(self) -> None:
         """Send the remaining bytes after the guest has ended, blocking as long as necessary."""
-        while self._rest and self._writes:
+        while self._unsent and self._writes:
             if not self._flush():
                 select.select([], [self._socket], [])
 
@@ -279,7 +279,9 @@ def _stream(link: Link, descriptor: int, stream: Stream, files: list[int]) -> An
     return output
 
 
-def _fiber(engines: Engines, alone: Alone, link: Link, task: Task, files: list[int]) -> Fiber:
+def _fiber(
+    engines: Engines, scheduler: SingleFiberScheduler, link: Link, task: Task, files: list[int]
+) -> Fiber:
     """Create the fiber that a task describes. Raises `LocalError` if a granted directory is gone."""
     native = [files.pop(0) for _ in range(task.recipe.files)]
     program = task.recipe.make(engines, Cid(task.cid), task.size, *(f"/proc/self/fd/{fd}" for fd in native))
@@ -289,17 +291,17 @@ def _fiber(engines: Engines, alone: Alone, link: Link, task: Task, files: list[i
     channel, listening, late = None, False, False
     if task.channel is not None:
         listening, late = task.channel
-        channel = alone.carry(socket_of(files.pop(0)), connected=not listening)
-    requests = None if task.application is None else alone.carry(socket_of(files.pop(0)))
+        channel = scheduler.carry(socket_of(files.pop(0)), connected=not listening)
+    requests = None if task.application is None else scheduler.carry(socket_of(files.pop(0)))
     streams = [_stream(link, number, stream, files) for number, stream in enumerate(task.streams)]
     wasi = None
     if task.arguments is not None:
         dirs = [Directory(d.host, d.guest, writable=d.writable) for d in task.directories]
         wasi = WasiSetup(task.arguments, task.environment, dirs)
     stdin, stdout, stderr = streams
-    fiber = Fiber(alone, program, task.limits, stdin, stdout, stderr, wasi, None)
+    fiber = Fiber(scheduler, program, task.limits, stdin, stdout, stderr, wasi, None)
     if task.network:
-        fiber.network = alone.open_network()
+        fiber.network = scheduler.open_network()
     if channel is not None:
         fiber.connect(channel, listening=listening, late=late)
     if requests is not None:
@@ -307,39 +309,39 @@ def _fiber(engines: Engines, alone: Alone, link: Link, task: Task, files: list[i
     return fiber
 
 
-def _watch(fiber: Fiber, alone: Alone, link: Link) -> None:
+def _watch(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) -> None:
     if not isinstance(fiber.program, CoreProgram):
         watch, epochs = GuestWatch(), not fiber.program.engine.worker
-        fiber.gather_watch = alone.slices = (
+        fiber.output_watch = scheduler.slices = (
             Slices(fiber, watch) if epochs else Signals(fiber, watch, link.fileno())
         )
     elif fiber.program.gathers and fiber.limits.output is None:
-        fiber.gather_watch = GuestWatch()
+        fiber.output_watch = GuestWatch()
 
 
 def _take_at_rest(fiber: Fiber, link: Link, file: int) -> None:
-    from wetware.wasm.isolation.rested import Writing
+    from wetware.wasm.isolation.rested import SnapshotWriter
 
-    fiber.on_rest = Writing(link, file)
+    fiber.on_rest = SnapshotWriter(link, file)
 
 
 def run(engines: Engines, connection: socket.socket, task: Task, files: list[int]) -> None:
     """Run a task's guest to completion, and report its exit to the node."""
     link = Link(connection)
-    alone = Alone(link)
+    scheduler = SingleFiberScheduler(link)
     used = {"memory": 0, "output": 0}
     try:
-        fiber = _fiber(engines, alone, link, task, files)
+        fiber = _fiber(engines, scheduler, link, task, files)
         link.rest = partial(_take_at_rest, fiber, link)
         fiber.program.get_ready(fiber)  # after confinement, new code cannot become executable
-        confine(task, lambda: _watch(fiber, alone, link))
+        confine(task, lambda: _watch(fiber, scheduler, link))
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))
-    except Exception as error:  # noqa: BLE001 - as in `Alone.run`
+    except Exception as error:  # noqa: BLE001 - as in `SingleFiberScheduler.run`
         reason = Trapped(f"internal error: {error!r}")
     else:
-        reason = alone.run(fiber)
-        alone.finish()
+        reason = scheduler.run(fiber)
+        scheduler.finish()
         used = {"memory": fiber.memory_bytes, "output": fiber.output_used}
     link.drain()
     link.send(messages.ENDED, json.dumps({**reason.to_dict(), **used}).encode())

@@ -26,7 +26,7 @@ from wetware.errors import LocalError
 from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.installation import check_installation
 from wetware.wasm.isolation.guest import IsolatedGuest, Worker
-from wetware.wasm.isolation.records import LIVES, RECORD
+from wetware.wasm.isolation.records import RECORD, STILL_RUNNING
 from wetware.wasm.linux import pidfd_open
 
 if TYPE_CHECKING:
@@ -64,18 +64,18 @@ class Workers:
         self, on_end: Callable[[IsolatedGuest, ExitReason], None], memory: NodeMemory, *, interpreted: bool
     ) -> None:
         if platform.system() != "Linux":
-            raise LocalError("processes of their own for guests need Linux; spawn without isolation")
+            raise LocalError("process isolation requires Linux; spawn without isolation")
         self._on_end = on_end
         self._memory = memory
         self._interpreted = interpreted
         self._loop = asyncio.get_running_loop()
         self._server: _ForkServer | None = None
-        self._asked = 0
+        self._requested_count = 0
         self._components = False  # whether any guest was a component
         self._idle: deque[Worker] = deque()
         self._waiting: deque[IsolatedGuest] = deque()
         self._running: dict[int, IsolatedGuest] = {}
-        self._looking: asyncio.TimerHandle | None = None
+        self._sample_timer: asyncio.TimerHandle | None = None
 
     # --- methods for the executor ---
     def start(self, guest: IsolatedGuest) -> None:
@@ -86,7 +86,7 @@ class Workers:
         self._loop.call_soon(self._assign)
 
     def end(self, guest: IsolatedGuest, reason: ExitReason) -> None:
-        """End a guest. The first reason wins."""
+        """End a guest. If this is called more than once, the first exit reason is kept."""
         guest.end(reason)
 
     def suspend(self, guest: IsolatedGuest) -> None:
@@ -109,14 +109,14 @@ class Workers:
                 worker = self._idle.popleft()
                 self._running[worker.number] = guest
                 guest.begin(worker)
-        wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._asked
+        wanted = len(self._waiting) + SPARE_WORKERS - len(self._idle) - self._requested_count
         if wanted > 0:
             self._fork(wanted)
-        if self._running and self._looking is None:
-            self._looking = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
+        if self._running and self._sample_timer is None:
+            self._sample_timer = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
 
     def get_ready(self) -> None:
-        """Fork spare workers ahead of any guest."""
+        """Fork spare workers before any guest needs one."""
         self._assign()
 
     def _fork(self, count: int) -> None:
@@ -127,7 +127,7 @@ class Workers:
         except OSError as error:
             self._fail(f"no process could be started for it: {error.strerror or error}")
         else:
-            self._asked += count
+            self._requested_count += count
 
     def _fail(self, why: str) -> None:
         while self._waiting:
@@ -135,7 +135,7 @@ class Workers:
 
     def _received(self, number: int, pid: int, status: int, files: list[int]) -> None:
         """Handle the fork server's report of a new worker, or of a worker's exit."""
-        if status != LIVES:
+        if status != STILL_RUNNING:
             guest = self._running.get(number)
             if guest is not None:
                 guest.worker_ended(status)
@@ -144,20 +144,20 @@ class Workers:
                     self._idle.remove(worker)
                     worker.close()
             return
-        self._asked -= 1
+        self._requested_count -= 1
         self._idle.append(Worker(number, pid, socket.socket(fileno=files[0]), files[1]))
         self._assign()
 
     def _server_lost(self) -> None:
         self._server = None
-        failed, self._asked = self._asked, 0
+        failed, self._requested_count = self._requested_count, 0
         for worker in self._idle:
             worker.close()
         self._idle.clear()
         for guest in list(self._running.values()):
             guest.worker_ended(None)
         if failed:
-            self._fail("the server that workers are forked from has ended")
+            self._fail("the fork server exited before it started a worker")
 
     def _ended(self, guest: IsolatedGuest, reason: ExitReason) -> None:
         self._running.pop(guest.number, None)
@@ -165,7 +165,7 @@ class Workers:
 
     # --- accounting ---
     def _sample_usage(self) -> None:
-        self._looking = None
+        self._sample_timer = None
         for guest in list(self._running.values()):
             used = guest.cpu_ns
             over = self._memory.charge(guest.budgets, used - guest.charged) if guest.budgets else None
@@ -175,14 +175,14 @@ class Workers:
                 guest.end(over)
         if self._running:
             # Sampling 1,000 guests takes a few milliseconds.
-            self._looking = self._loop.call_later(
+            self._sample_timer = self._loop.call_later(
                 max(SAMPLE_INTERVAL_SECONDS, len(self._running) / 2000), self._sample_usage
             )
 
     async def close(self) -> None:
         """Stop the idle workers and the fork server. Every guest must already have ended."""
-        if self._looking is not None:
-            self._looking.cancel()
+        if self._sample_timer is not None:
+            self._sample_timer.cancel()
         for worker in self._idle:
             worker.close()
         self._idle.clear()

@@ -25,23 +25,23 @@ if TYPE_CHECKING:
 
 __all__ = ["adapt_functions"]
 
-_METHODS: Final = {0x1: 2, 0x3: 3, 0x4: 2, 0x8: 2, 0x80: 3, 0x82: 4, 0x282: 5}
-"""A method's number of parameters, by its calling convention flags."""
+_PARAMETER_COUNTS: Final = {0x1: 2, 0x3: 3, 0x4: 2, 0x8: 2, 0x80: 3, 0x82: 4, 0x282: 5}
+"""The number of parameters of a method, keyed by its calling convention flags."""
 _OTHER_FLAGS: Final = 0x70
 """Flags that do not affect the call: METH_CLASS, METH_STATIC and METH_COEXIST."""
 _GETTER, _SETTER = 2, 3
-_GETSET: Final = 20
+_GETSET_SIZE: Final = 20
 """The size of a `PyGetSetDef`."""
 _MAX_NAME_BYTES: Final = 120
 _MEMORY, _TABLE = f"env.{MEMORY_BASE}", f"env.{TABLE_BASE}"
 
 
 class _Slots:
-    """The pointers to functions that CPython calls."""
+    """Finds the function pointers in a library's data through which CPython calls into it."""
 
     def __init__(self, library: SharedLibrary, pointers: dict[int, Pointer]) -> None:
         self._pointers = pointers
-        self._image = bytearray(library.memory[0] + _GETSET)
+        self._image = bytearray(library.memory[0] + _GETSET_SIZE)
         for place, content in library.data:
             self._image[place : place + len(content)] = content
 
@@ -73,18 +73,18 @@ class _Slots:
             and self._is_data(at + 12)
         )
 
-    def _ends(self, at: int) -> bool:
+    def _is_terminated(self, at: int) -> bool:
         """Return whether an array of getters and setters is zero-terminated."""
         while self._is_getset(at):
-            at += _GETSET
-        return all(map(self._is_null, range(at, at + _GETSET, 4)))
+            at += _GETSET_SIZE
+        return all(map(self._is_null, range(at, at + _GETSET_SIZE, 4)))
 
     def find(self) -> Iterator[tuple[int, int]]:
-        """Find the addresses of the pointers, and the number of arguments that each is called with."""
+        """Yield the address of each function pointer, and the number of arguments that CPython passes."""
         for at in sorted(self._pointers):
             if not self._is_name(at):
                 continue
-            parameters = _METHODS.get(self._word(at + 8) & ~_OTHER_FLAGS)
+            parameters = _PARAMETER_COUNTS.get(self._word(at + 8) & ~_OTHER_FLAGS)
             if (
                 parameters
                 and self._is_function(at + 4)
@@ -92,14 +92,14 @@ class _Slots:
                 and self._is_data(at + 12)
             ):
                 yield at + 4, parameters
-            elif self._is_getset(at) and self._ends(at):
+            elif self._is_getset(at) and self._is_terminated(at):
                 for slot, called_with in ((at + 4, _GETTER), (at + 8, _SETTER)):
                     if self._is_function(slot):
                         yield slot, called_with
 
 
 def adapt_functions(library: SharedLibrary) -> int:
-    """Add an adapter for each slot whose function has the wrong type, and return their number."""
+    """Add an adapter for each slot whose function has the wrong type. Return the number of adapters."""
     pointers = read_pointers(library)
     if not pointers:
         return 0

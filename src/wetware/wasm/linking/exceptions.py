@@ -17,21 +17,21 @@ from wetware.wasm.loading.instructions import GrowthFinder, skipping
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["leave_out_exceptions"]
+__all__ = ["remove_exceptions"]
 
 _UNREACHABLE, _BLOCK, _LOOP, _IF, _END = 0x00, 0x02, 0x03, 0x04, 0x0B
 _TRY, _CATCH, _THROW, _RETHROW, _DELEGATE, _CATCH_ALL = 0x06, 0x07, 0x08, 0x09, 0x18, 0x19
-_OLD: Final = frozenset((_TRY, _CATCH, _THROW, _RETHROW, _DELEGATE, _CATCH_ALL))
-_NESTING: Final = frozenset((_BLOCK, _LOOP, _IF, _END))
+_LEGACY_EXCEPTION_OPCODES: Final = frozenset((_TRY, _CATCH, _THROW, _RETHROW, _DELEGATE, _CATCH_ALL))
+_BLOCK_OPCODES: Final = frozenset((_BLOCK, _LOOP, _IF, _END))
 
 
-def leave_out_exceptions(library: SharedLibrary) -> None:
+def remove_exceptions(library: SharedLibrary) -> None:
     """Remove the exception instructions, and the imported tags that they refer to."""
     if not any(each.kind == TAG for each in library.imports):
         return
     library.imports = [each for each in library.imports if each.kind != TAG]
     finder = GrowthFinder(steps=1 << 62)  # a library's size is already bounded
-    library.bodies = [_without(body, finder) for body in library.bodies]
+    library.bodies = [_without_exceptions(body, finder) for body in library.bodies]
 
 
 def _has_exceptions(body: Buffer, start: int, finder: GrowthFinder) -> bool:
@@ -40,21 +40,21 @@ def _has_exceptions(body: Buffer, start: int, finder: GrowthFinder) -> bool:
         found = run.match(body, cursor.pos, cursor.end)
         if found is not None:
             cursor.pos = found.end()
-        elif body[cursor.pos] in _OLD:
+        elif body[cursor.pos] in _LEGACY_EXCEPTION_OPCODES:
             return True
         else:
-            finder.pass_over(cursor)
+            finder.skip_instruction(cursor)
     return False
 
 
-def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
+def _without_exceptions(body: Buffer, finder: GrowthFinder) -> Buffer:
     cursor = Cursor(body, 0, len(body), "a function")
     for _ in range(cursor.unsigned()):  # local variables
         cursor.unsigned()
         cursor.byte()
     if not _has_exceptions(body, cursor.pos, finder):
         return body
-    run = skipping(_NESTING)
+    run = skipping(_BLOCK_OPCODES)
     out: list[Buffer] = [body[: cursor.pos]]
     blocks = [False]  # whether each open block is a `try`
     left_out = 0  # the depth inside a removed handler, including its `try`
@@ -67,8 +67,8 @@ def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
                 out.append(body[start : cursor.pos])
             continue
         code = body[start]
-        if code not in _OLD and code not in _NESTING:
-            finder.pass_over(cursor)
+        if code not in _LEGACY_EXCEPTION_OPCODES and code not in _BLOCK_OPCODES:
+            finder.skip_instruction(cursor)
             new = body[start : cursor.pos]
         elif code in (_BLOCK, _LOOP, _IF, _TRY):
             cursor.pos += 1
@@ -87,7 +87,7 @@ def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
                 left_out -= 1
                 continue  # the `try` has already been closed
             if not blocks:
-                raise cursor.wrong("has more ends than blocks")
+                raise cursor.wrong("has an end instruction without a matching block")
             blocks.pop()
         elif code in (_CATCH, _CATCH_ALL):
             cursor.pos += 1
@@ -96,7 +96,7 @@ def _without(body: Buffer, finder: GrowthFinder) -> Buffer:
             if left_out:
                 continue  # a second handler, or one in a removed block
             if not blocks.pop():
-                raise cursor.wrong("catches outside a block for that")
+                raise cursor.wrong("has a catch instruction outside a try block")
             left_out, new = 1, bytes([_END])
             out.append(new)
             continue

@@ -34,19 +34,19 @@ INTERPRETER, PLACES, SUPPORT = "interpreter", "places", "support"
 """The names of modules from which libraries import."""
 _ENVIRONMENT, _ADDRESSES = "env", "GOT.mem"
 _CONSTANT: Final = bytes((I32, 0))
-_LISTED: Final = 8
+_MAX_LISTED_SYMBOLS: Final = 8
 
 
 @dataclass(frozen=True, slots=True)
 class Interpreter:
-    """The interface of the interpreter for libraries.
+    """The symbols and sizes that the interpreter provides to libraries.
 
     Attributes:
-        module: its functions, by name.
-        addresses: the addresses of its data.
-        places: the places of its functions in the table.
-        memory: the end of its memory.
-        table: the end of its table.
+        module: The interpreter's core module, with its exported functions.
+        addresses: The address of each data symbol.
+        places: The table slot of each function.
+        memory: The offset at which the interpreter's memory ends.
+        table: The index at which the interpreter's table ends.
     """
 
     module: SharedLibrary
@@ -74,7 +74,7 @@ class Layout:
     indirect: dict[str, tuple[SharedLibrary, str]] = field(default_factory=dict)
     memory: int = 0
     table: int = 0
-    _needs: dict[str, set[str]] = field(default_factory=dict)
+    _dependencies: dict[str, set[str]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.memory, self.table = self.interpreter.memory, self.interpreter.table
@@ -93,7 +93,9 @@ class Layout:
                 missing[library.name] = names
         if missing:
             library_name, names = next(iter(missing.items()))
-            shown = ", ".join(sorted(names)[:_LISTED]) + (" …" if len(names) > _LISTED else "")
+            shown = ", ".join(sorted(names)[:_MAX_LISTED_SYMBOLS]) + (
+                " …" if len(names) > _MAX_LISTED_SYMBOLS else ""
+            )
             raise UnlinkableError(
                 f"the native module {library_name} needs {shown}, which the sandbox does not have: "
                 "look for another version of the package, or for one in pure Python"
@@ -101,7 +103,7 @@ class Layout:
 
     def needs(self, library: SharedLibrary) -> set[str]:
         """Return the names of the libraries whose functions or data a library uses."""
-        return self._needs.get(library.name, set())
+        return self._dependencies.get(library.name, set())
 
     def _resolve(self, library: SharedLibrary) -> set[str]:
         """Point each of a library's imports at its source, and return the unresolved names."""
@@ -132,17 +134,17 @@ class Layout:
         if library.exports.get(name, (-1, 0))[0] == FUNCTION:  # no instance can import from itself
             key = f"{name} of {library.name}"
             self.indirect[key] = library, name
-            self._place(library.name, name)
+            self._table_slot(library.name, name)
             return PLACES, key
         if name in self.interpreter.module.exports:
             return INTERPRETER, name
         for other in self.libraries:
             if other.exports.get(name, (-1, 0))[0] == FUNCTION:
-                self._needs.setdefault(library.name, set()).add(other.name)
+                self._dependencies.setdefault(library.name, set()).add(other.name)
                 return other.name, name
         return None
 
-    def _place(self, source: str, name: str) -> int:
+    def _table_slot(self, source: str, name: str) -> int:
         """Return the table slot that is assigned to a function."""
         if (source, name) not in self.functions:
             self.functions[source, name] = self.table
@@ -168,14 +170,14 @@ class Layout:
         else:
             for other in self.libraries:
                 if other.exports.get(name, (-1, 0))[0] == kind:
-                    self._needs.setdefault(library.name, set()).add(other.name)
+                    self._dependencies.setdefault(library.name, set()).add(other.name)
                     source = other.name
                     break
         if source is None:
             return None
         key = f"{'&' * is_function}{name}" + (f" of {source}" if source == library.name else "")
         if is_function:
-            self.places[key] = self._place(source, name)
+            self.places[key] = self._table_slot(source, name)
         else:
             provider = next(each for each in self.libraries if each.name == source)
             self.places[key] = self.places[f"{source} {MEMORY_BASE}"] + provider.data_address(name)

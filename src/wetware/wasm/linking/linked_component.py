@@ -1,8 +1,8 @@
-"""The component of an interpreter with native modules, which are added at its end.
+"""Links native modules into an interpreter by appending them to its component.
 
-    …                                                       ;; the interpreter's component, as it was
+    …                                  ;; the interpreter's original component
     (core module $library …)
-    (core instance $library (instantiate $library (with "interpreter" (instance …)) (with "places" …) …))
+    (core instance $library (instantiate $library (with "interpreter" …) (with "places" …) …))
 
 Source: the component model's binary format (github.com/WebAssembly/component-model, `design/mvp/Binary.md`).
 """
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
-from wetware.wasm.linking.exceptions import leave_out_exceptions
+from wetware.wasm.linking.exceptions import remove_exceptions
 from wetware.wasm.linking.layout import INTERPRETER, PLACES, Interpreter, Layout
 from wetware.wasm.linking.setup import opening_module, places_module
 from wetware.wasm.linking.shared_library import SharedLibrary
@@ -31,12 +31,12 @@ _INSTANCE_SORT: Final = 0x12
 
 @dataclass(frozen=True, slots=True)
 class Linked:
-    """An interpreter with native modules.
+    """An interpreter with native modules linked in.
 
     Attributes:
-        component: the component.
-        memory: the content that follows the interpreter's memory.
-        table: the end of the table.
+        component: The extended component.
+        memory: The bytes to append to the interpreter's memory image.
+        table: The new size of the table.
     """
 
     component: bytes
@@ -54,9 +54,9 @@ def main_module(component: Buffer) -> tuple[int, bytes]:
     return index, bytes(component[place.start : place.end])
 
 
-def _prepared(name: str, content: bytes) -> SharedLibrary:
+def _prepare_library(name: str, content: bytes) -> SharedLibrary:
     library = SharedLibrary.read(name, content)
-    leave_out_exceptions(library)
+    remove_exceptions(library)
     adapt_functions(library)
     begin_without_clearing(library)
     return library
@@ -75,30 +75,30 @@ def link(component: Buffer, interpreter: Interpreter, libraries: Mapping[str, by
         LocalError: A library is corrupt.
     """
     data = view_of(component)
-    layout = Layout(interpreter, [_prepared(name, content) for name, content in libraries.items()])
+    layout = Layout(interpreter, [_prepare_library(name, content) for name, content in libraries.items()])
     opening, behind, table = opening_module(layout)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:
         start = layout.places[f"{library.name} __memory_base"] - interpreter.memory
         for place, content in library.data:
             memory[start + place : start + place + len(content)] = content
-    growing = _Growing(data)
-    instances = {INTERPRETER: growing.instance_of(main_module(data)[0])}
-    instances[PLACES] = growing.add(places_module(layout, table - interpreter.table), instances)
+    appender = _ComponentAppender(data)
+    instances = {INTERPRETER: appender.instance_of(main_module(data)[0])}
+    instances[PLACES] = appender.add(places_module(layout, table - interpreter.table), instances)
     waiting = list(layout.libraries)
     while waiting:
         ready = [each for each in waiting if {given.module for given in each.imports} <= instances.keys()]
         if not ready:
-            raise waiting[0].unlinkable("it and another one need each other")
+            raise waiting[0].unlinkable("it has a circular dependency on another native module")
         for library in ready:
             given = {each.module: instances[each.module] for each in library.imports}
-            instances[library.name] = growing.add(library.encoded(), given)
+            instances[library.name] = appender.add(library.encoded(), given)
             waiting.remove(library)
-    growing.add(opening, instances)
-    return Linked(b"".join([data, *growing.added]), bytes(memory) + behind, table)
+    appender.add(opening, instances)
+    return Linked(b"".join([data, *appender.added]), bytes(memory) + behind, table)
 
 
-class _Growing:
+class _ComponentAppender:
     """A component to which core modules are added, each with one instance."""
 
     def __init__(self, data: Buffer) -> None:

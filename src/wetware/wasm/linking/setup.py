@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 __all__ = ["opening_module", "places_module"]
 
-_MODULES: Final = ("PyInit_", "PyModExport_")
+_MODULE_INIT_PREFIXES: Final = ("PyInit_", "PyModExport_")
 """The name prefixes of the functions through which Python imports a native module."""
 _CONSTRUCTORS: Final = ("_initialize", "__wasm_call_ctors")
 _TYPES: Final = {0x7F: "i32", 0x7E: "i64", 0x7D: "f32", 0x7C: "f64", 0x7B: "v128"}
@@ -37,9 +37,10 @@ def _quoted(name: str) -> str:
 
 
 def places_module(layout: Layout, more: int) -> bytes:
-    """Return the module that grows the table by `more`, and exports each library's addresses as globals.
+    """Return a module that grows the table by `more` slots, and exports library addresses as globals.
 
-    It also exports the functions that libraries import from themselves, which it calls through the table.
+    The module also exports the functions that libraries import from themselves, and calls them through the
+    table.
     """
     exports = (f"(global (export {_quoted(n)}) i32 (i32.const {v}))" for n, v in layout.places.items())
     grow = f"(func $grow (drop (table.grow 0 (ref.null func) (i32.const {more})))) (start $grow)"
@@ -64,8 +65,8 @@ def _signature(kind: bytes) -> str:
     return " ".join(words)
 
 
-class _Opening:
-    """The text of a module that opens libraries."""
+class _OpenerModuleBuilder:
+    """Builds the WAT text of the module that initializes libraries when they are opened."""
 
     def __init__(self, layout: Layout) -> None:
         self.layout = layout
@@ -75,7 +76,7 @@ class _Opening:
         self.functions: list[str] = []
         self.opened: list[str] = []
 
-    def _imported(self, module: str, name: str, label: str, signature: str = "") -> str:
+    def _add_import(self, module: str, name: str, label: str, signature: str = "") -> str:
         self.imports.append(f"(import {_quoted(module)} {_quoted(name)} (func ${label} {signature}))")
         return f"(call ${label})"
 
@@ -85,7 +86,7 @@ class _Opening:
         flag = f"(i32.const {self.flags + number})"
         steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.needs(library))]
         steps += [
-            self._imported(library.name, name, f"{name}{number}")
+            self._add_import(library.name, name, f"{name}{number}")
             for name in (RELOCATE, *_CONSTRUCTORS)
             if library.exports.get(name, (-1, 0))[0] == FUNCTION
         ]
@@ -93,9 +94,9 @@ class _Opening:
         self.functions.append(f"(func $ready{number} (if (i32.eqz (i32.load8_u {flag})) (then {once})))")
         found = []
         for name, (kind, _) in sorted(library.exports.items()):
-            if kind == FUNCTION and name.startswith(_MODULES):
+            if kind == FUNCTION and name.startswith(_MODULE_INIT_PREFIXES):
                 label = f"open{len(self.opened)}"
-                call = self._imported(library.name, name, f"of_{label}", "(result i32)")
+                call = self._add_import(library.name, name, f"of_{label}", "(result i32)")
                 self.functions.append(f"(func ${label} (result i32) (call $ready{number}) {call})")
                 found.append((name, self.first + len(self.opened)))
                 self.opened.append(f"${label}")
@@ -104,7 +105,7 @@ class _Opening:
     def text(self, libraries: int) -> str:
         """Return the module's text. `libraries` is the address of the list that `dlopen` reads."""
         begins = [
-            self._imported(library.name, BEGIN, f"begin{number}")
+            self._add_import(library.name, BEGIN, f"begin{number}")
             for number, library in enumerate(self.layout.libraries)
             if BEGIN in library.exports
         ]
@@ -114,17 +115,20 @@ class _Opening:
             if module != INTERPRETER:
                 source = next(each for each in self.layout.libraries if each.name == module)
             signature = _signature(source.type_of(source.exports[name][1]))
-            self._imported(module, name, f"pointed{number}", signature)
+            self._add_import(module, name, f"pointed{number}", signature)
             elements.append(f"(elem (i32.const {place}) func $pointed{number})")
-        set_ = self._imported(INTERPRETER, "__wasm_set_libraries", "set", "(param i32)")
+        set_ = self._add_import(INTERPRETER, "__wasm_set_libraries", "set", "(param i32)")
         start = f"(func $start {' '.join(begins)} {set_[:-1]} (i32.const {libraries}))) (start $start)"
         memory = f'(import "{INTERPRETER}" "memory" (memory 0))'
         return f"(module {' '.join([memory, _TABLE, *self.imports, *self.functions, start, *elements])})"
 
 
 def opening_module(layout: Layout) -> tuple[bytes, bytes, int]:
-    """Return the module that opens libraries, the data to place after theirs, and the new table end."""
-    opening = _Opening(layout)
+    """Build the module that initializes libraries when they are opened.
+
+    Returns the module, the data to place after the libraries' data, and the new table size.
+    """
+    opening = _OpenerModuleBuilder(layout)
     start = layout.memory
     content = bytearray(-(-len(layout.libraries) // 4) * 4)  # the flags
 

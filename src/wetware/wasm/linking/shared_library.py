@@ -60,19 +60,19 @@ class Imported(NamedTuple):
 
 @dataclass(slots=True)
 class SharedLibrary:
-    """A library in parts.
+    """A parsed shared library.
 
     Attributes:
-        name: the name that messages and traces show.
-        memory, table: size and alignment of its part of the memory, and of the table.
-        types: the function types, in binary form.
-        functions: the types of its own functions.
-        globals: its own globals, in binary form.
-        exports: kind and index, by name.
-        start: the function that runs first; None if there is none.
-        elements: the functions that it puts into its part of the table.
-        bodies: the code of its own functions.
-        data: the content of its part of the memory: places and bytes.
+        name: The name that messages and backtraces show.
+        memory, table: The (size, alignment) that the library needs in the memory and in the table.
+        types: The function types, in binary form.
+        functions: The type index of each function that the library defines.
+        globals: The globals that the library defines, in binary form.
+        exports: The (kind, index) of each export, by name.
+        start: The index of the start function; None if there is none.
+        elements: The functions that the library puts into the table.
+        bodies: The code of each function that the library defines.
+        data: The data segments, as (offset, bytes) pairs.
     """
 
     name: str
@@ -105,7 +105,7 @@ class SharedLibrary:
             if not interface or number in _INTERFACE:
                 library._section(number, content)
         if not library.memory[0] and library.data:
-            raise library.unlinkable("it is not a shared library: its section dylink.0 is missing")
+            raise library.unlinkable("it is not a shared library: it has no dylink.0 section")
         return library
 
     def unlinkable(self, why: str) -> UnlinkableError:
@@ -132,7 +132,7 @@ class SharedLibrary:
                 _DATA: self._segment,
             }
             if number not in readers:
-                raise self.unlinkable(f"it has a section of number {number}")
+                raise self.unlinkable(f"it has an unsupported section with id {number}")
             for _ in range(content.unsigned()):
                 readers[number](content)
             content.done()
@@ -144,7 +144,9 @@ class SharedLibrary:
             if number == 1:
                 memory, memory_align, table, table_align = (part.unsigned() for _ in range(4))
                 if max(memory, table) > _MAX_BYTES or max(memory_align, table_align) > 16:
-                    raise self.unlinkable(f"it asks for {memory} bytes and {table} functions")
+                    raise self.unlinkable(
+                        f"its size ({memory} bytes, {table} table slots) or alignment is too large"
+                    )
                 self.memory, self.table = (memory, 1 << memory_align), (table, 1 << table_align)
 
     def _type(self, cursor: Cursor) -> None:
@@ -167,7 +169,7 @@ class SharedLibrary:
             cursor.skip(int(kind == TABLE))
             flags = cursor.byte()
             if flags > 1:
-                raise self.unlinkable("it needs another kind of memory")
+                raise self.unlinkable("it imports a shared or 64-bit memory or table")
             for _ in range(1 + flags):
                 cursor.unsigned()
         else:
@@ -183,25 +185,25 @@ class SharedLibrary:
         name = cursor.name(_MAX_NAME)
         self.exports[name] = cursor.byte(), cursor.unsigned()
 
-    def _place(self, cursor: Cursor, base: str) -> int:
+    def _read_offset(self, cursor: Cursor, base: str) -> int:
         """Read a constant offset from the imported global `base`."""
         code, index = cursor.byte(), cursor.unsigned()
         given = [each.name for each in self.imports if each.kind == GLOBAL]
         found = 0
         if code != _GLOBAL_GET or index >= len(given) or given[index] != base:
-            raise self.unlinkable("it has data at an unknown place")
+            raise self.unlinkable("it has a segment whose offset is not constant")
         if (following := cursor.byte()) == _I32_CONST:
             found = cursor.signed(32)
             if cursor.byte() != _I32_ADD:
-                raise self.unlinkable("it has data at an unknown place")
+                raise self.unlinkable("it has a segment whose offset is not constant")
             following = cursor.byte()
         if following != _END or found < 0:
-            raise self.unlinkable("it has data at an unknown place")
+            raise self.unlinkable("it has a segment whose offset is not constant")
         return found
 
     def _element(self, cursor: Cursor) -> None:
-        if cursor.unsigned() or self.elements or self._place(cursor, "__table_base"):
-            raise self.unlinkable("it has functions at an unknown place of the table")
+        if cursor.unsigned() or self.elements or self._read_offset(cursor, "__table_base"):
+            raise self.unlinkable("it has an unsupported element segment")
         self.elements = [cursor.unsigned() for _ in range(cursor.unsigned())]
 
     def _body(self, cursor: Cursor) -> None:
@@ -210,11 +212,11 @@ class SharedLibrary:
 
     def _segment(self, cursor: Cursor) -> None:
         if cursor.unsigned():
-            raise self.unlinkable("it copies data by itself")
-        place, size = self._place(cursor, "__memory_base"), cursor.unsigned()
+            raise self.unlinkable("it has an unsupported kind of data segment, such as a passive one")
+        place, size = self._read_offset(cursor, "__memory_base"), cursor.unsigned()
         content = cursor.data[cursor.skip(size) : cursor.pos]
         if place + size > self.memory[0]:
-            raise self.unlinkable("it has more data than memory")
+            raise self.unlinkable("its data exceeds its declared memory size")
         self.data.append((place, content))
 
     # --- queries
@@ -233,10 +235,10 @@ class SharedLibrary:
         """Return the offset of exported data within the library's memory."""
         own = self.exports[name][1] - len(self.imported(GLOBAL))
         if not 0 <= own < len(self.globals):
-            raise self.unlinkable(f"it exports {name} in an unknown way")
+            raise self.unlinkable(f"its export {name} does not have a constant address")
         cursor = Cursor(self.globals[own], 2, len(self.globals[own]), "a global")
         if cursor.byte() != _I32_CONST:
-            raise self.unlinkable(f"it exports {name} in an unknown way")
+            raise self.unlinkable(f"its export {name} does not have a constant address")
         return cursor.signed(32) & 0xFFFF_FFFF
 
     def type_index(self, of: bytes) -> int:

@@ -27,17 +27,20 @@ _FILL: Final = b"\xfc\x0b"
 
 
 def begin_without_clearing(library: SharedLibrary) -> None:
-    """Turn the start function into an export that zeroes nothing. Raises `UnlinkableError`."""
+    """Turn the start function into an export, without its zeroing of memory.
+
+    Raises `UnlinkableError`.
+    """
     if library.start is not None:
-        _change(library, library.start, set())
+        _remove_zeroing(library, library.start, set())
         library.exports[BEGIN] = FUNCTION, library.start
         library.start = None
 
 
-def _change(library: SharedLibrary, function: int, changed: set[int]) -> None:
+def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) -> None:
     own = function - len(library.imported(FUNCTION))
     if not 0 <= own < len(library.bodies):
-        raise library.unlinkable("it starts in an unknown way")
+        raise library.unlinkable("its start code calls a function that it does not define")
     if function in changed:
         return
     changed.add(function)
@@ -50,15 +53,15 @@ def _change(library: SharedLibrary, function: int, changed: set[int]) -> None:
     constant = None
     while cursor.pos < cursor.end:
         start, code = cursor.pos, content[cursor.pos]
-        finder.pass_over(cursor)
+        finder.skip_instruction(cursor)
         size = cursor.pos - start
         if code == _CALL:
-            _change(library, Cursor(content, start + 1, cursor.pos).unsigned(), changed)
+            _remove_zeroing(library, Cursor(content, start + 1, cursor.pos).unsigned(), changed)
         elif content[start : start + 2] == _FILL:
             body[start : cursor.pos] = _DROP * 3 + _NOP * (size - 3)
         elif code in _STORES:
             if constant != 0:
-                raise library.unlinkable("it writes to the memory as it starts")
+                raise library.unlinkable("its start function writes non-zero data to memory")
             body[start : cursor.pos] = _DROP * 2 + _NOP * (size - 2)
         constant = Cursor(content, start + 1, cursor.pos).signed(64) if code in _CONSTANTS else None
     library.bodies[own] = bytes(body)

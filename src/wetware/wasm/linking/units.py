@@ -32,18 +32,18 @@ if TYPE_CHECKING:
 __all__ = ["Units", "units_of"]
 
 _MIN_UNIT_BYTES: Final = 32 * 1024
-"""The code size from which a module becomes a separate unit."""
+"""The minimum code size for a module to be compiled as a separate unit."""
 _CORE_TYPE: Final = 3
 _MODULE_SORT: Final = 0x11
 
 
 @dataclass(frozen=True, slots=True)
 class Units:
-    """The units that are compiled.
+    """The separately compiled units of an interpreter.
 
     Attributes:
-        component: the component, which imports the larger core modules.
-        modules: these modules, by the names of the imports.
+        component: The component, which imports the larger core modules.
+        modules: Those core modules, by import name.
     """
 
     component: bytes
@@ -51,12 +51,12 @@ class Units:
 
 
 def units_of(component: Buffer) -> Units:
-    """Split a component into units. Raises the errors for malformed bytes."""
+    """Split a component into compilation units. Raises the errors of `Cursor` for malformed input."""
     data = view_of(component)
     spaces = IndexSpaces(data)
     contents = [b"" if each is None else bytes(data[each.start : each.end]) for each in spaces.modules]
     declared = [SharedLibrary.read("a module", each, interface=True) for each in contents]
-    used = _used(spaces, declared)
+    used = _used_exports(spaces, declared)
     modules: dict[str, bytes] = {}
     replaced: dict[int, list[Buffer]] = {}
     for index, place in enumerate(spaces.modules):
@@ -72,7 +72,7 @@ def units_of(component: Buffer) -> Units:
     return Units(b"".join(pieces), modules)
 
 
-def _used(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[int, set[str]]:
+def _used_exports(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[int, set[str]]:
     """Return the exports of each core module that the component or another core module uses."""
     used: dict[int, set[str]] = defaultdict(set)
 

@@ -168,7 +168,7 @@ class Cursor:
         """Read a UTF-8 name of at most `longest` bytes."""
         size = self.unsigned()
         if size > longest:
-            raise self.wrong(f"has a name of {size} bytes where {longest} are allowed")
+            raise self.wrong(f"has a name of {size} bytes, but the limit is {longest}")
         start = self.skip(size)
         try:
             return bytes(self.data[start : self.pos]).decode()

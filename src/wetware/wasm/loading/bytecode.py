@@ -1,9 +1,9 @@
-"""The in-memory cache of program bytes by CID, which saves a second transfer for a second run.
+"""The in-memory cache of program bytes by CID, so that a program is not transferred again for each run.
 
 Invariants:
-
-1. The bytes stored under a CID match it: the CID is computed here, and a claimed one is verified.
-2. The cache holds at most `max_count` programs and `max_bytes` bytes, and evicts the least recently used.
+1. The bytes stored under a CID match it: the CID is computed here, and a claimed CID is verified.
+2. The cache holds at most `max_count` programs and `max_bytes` bytes, and evicts the least recently used
+   program first.
 3. A running program is pinned once per process, and is never evicted. If pinned programs leave no space,
    `put` raises `LimitError` and changes nothing.
 4. Putting, getting, pinning and unpinning count as a use; `has` and the counters do not.
@@ -24,14 +24,14 @@ DEFAULT_MAX_COUNT = 4096
 """The default maximum number of programs. Each needs about 1 KB of bookkeeping."""
 
 DEFAULT_MAX_BYTES = 512 * 1024 * 1024
-"""The default maximum total size: five of the largest known programs (CPython with SciPy, 99 MB)."""
+"""The default maximum total size, which fits five copies of the largest known program (99 MB)."""
 
 
 class NotCachedError(LocalError):
     """The program is not in the cache: it was never added, or has been evicted."""
 
 
-class _Pinned:
+class _PinnedEntry:
     __slots__ = ("bytecode", "pins")
 
     def __init__(self, bytecode: bytes) -> None:
@@ -52,7 +52,7 @@ class BytecodeCache:
         self.max_bytes = max_bytes
         self._lock = threading.Lock()
         self._idle: OrderedDict[Cid, bytes] = OrderedDict()  # least recently used first
-        self._pinned: dict[Cid, _Pinned] = {}
+        self._pinned: dict[Cid, _PinnedEntry] = {}
         self._bytes = 0
         self._pinned_bytes = 0
 
@@ -66,7 +66,7 @@ class BytecodeCache:
         bytecode = bytes(bytecode)
         cid = Cid.of(bytecode)
         if claimed is not None and claimed != cid:
-            raise CidMismatchError(f"the bytes are not those of {claimed}, but of {cid}; fetch them again")
+            raise CidMismatchError(f"the bytes have CID {cid}, but {claimed} was expected; fetch them again")
         with self._lock:
             if cid not in self._idle and cid not in self._pinned:
                 self._evict_for(len(bytecode))
@@ -129,7 +129,7 @@ class BytecodeCache:
         bytecode = self._idle.pop(cid, None)
         if bytecode is None:
             raise NotCachedError(f"bytecode for cid {cid} not found; put it first")
-        self._pinned[cid] = _Pinned(bytecode)
+        self._pinned[cid] = _PinnedEntry(bytecode)
         self._pinned_bytes += len(bytecode)
         return bytecode
 
@@ -145,7 +145,7 @@ class BytecodeCache:
             )
         if len(self._pinned) >= self.max_count:
             raise LimitError(
-                f"no room for another program: running processes hold all {self.max_count} places of the "
+                f"no room for another program: running processes hold all {self.max_count} slots of the "
                 "bytecode cache; raise the limit or end some",
                 limit="bytecode-count",
                 used=len(self._pinned) + 1,

@@ -56,7 +56,7 @@ class Cid:
         """Validate and wrap the binary form. Raises `InvalidCidError`."""
         binary = bytes(binary)
         if len(binary) != _BINARY_SIZE or not binary.startswith(_PREFIX):
-            raise InvalidCidError(_what_is_wrong(binary))
+            raise InvalidCidError(_describe_invalid_cid(binary))
         self.binary = binary
         self._text = ""
 
@@ -69,7 +69,9 @@ class Cid:
     def parse(cls, text: str) -> Cid:
         """Parse the text form, base58btc (`z…`) or base32 (`b…`). Raises `InvalidCidError`."""
         if len(text) > _MAX_TEXT_LENGTH:
-            raise InvalidCidError(f"a CID of {len(text)} characters is too long; a program's has about 95")
+            raise InvalidCidError(
+                f"a CID of {len(text)} characters is too long; a program's CID has about 95"
+            )
         match text[:1]:
             case "z":
                 return cls(_from_base58(text[1:]))
@@ -94,7 +96,7 @@ class Cid:
         """Raise `CidMismatchError` unless `content` has this CID."""
         actual = Cid.of(content)
         if actual != self:
-            raise CidMismatchError(f"the bytes are not those of {self}, but of {actual}; fetch them again")
+            raise CidMismatchError(f"the bytes have CID {actual}, but {self} was expected; fetch them again")
 
     def __str__(self) -> str:
         if not self._text:
@@ -117,30 +119,30 @@ def _from_base58(digits: str) -> bytes:
     except LocalError as error:
         raise InvalidCidError(f"{error}; copy the CID again") from None
     if binary.startswith(b"\0"):
-        raise InvalidCidError("a CID does not begin with a zero byte; copy it again")
+        raise InvalidCidError("invalid CID: it begins with a zero byte; copy it again")
     return binary
 
 
 def _from_base32(digits: str) -> bytes:
     if digits != digits.lower():
-        raise InvalidCidError("a CID in base32 (b…) is written in small letters")
+        raise InvalidCidError("invalid CID: base32 text (b…) must be lowercase")
     try:
         binary = base64.b32decode(digits.upper() + "=" * (-len(digits) % 8))
     except (binascii.Error, ValueError):
-        raise InvalidCidError("these are not the digits of base32; copy the CID again") from None
+        raise InvalidCidError("invalid CID: the text is not valid base32; copy the CID again") from None
     if digits != base64.b32encode(binary).decode().rstrip("=").lower():
-        raise InvalidCidError("the last digit of the base32 text carries bits that belong to no byte")
+        raise InvalidCidError("invalid CID: the last base32 digit has non-zero padding bits")
     return binary
 
 
-def _what_is_wrong(binary: bytes) -> str:
+def _describe_invalid_cid(binary: bytes) -> str:
     """Describe the first deviation from the accepted binary form."""
     if binary[:2] == b"\x12\x20":
         return "this is a CID of version 0; programs have version 1"
     if binary[:1] != b"\x01":
         return "these bytes are not a CID of version 1"
     if binary[1:3] != _PREFIX[1:3]:
-        return f"the CID is of other content: its codec is not {CODEC}, that of programs"
+        return f"the CID does not identify a program: its codec is not {CODEC}"
     if binary[3:5] != _PREFIX[3:5]:
-        return "the CID is over another hash; programs are named by 64 bytes of BLAKE3 (multihash 0x1e)"
-    return f"the CID holds {len(binary) - len(_PREFIX)} bytes of digest where {DIGEST_SIZE} belong"
+        return "the CID uses another hash function; programs use 64-byte BLAKE3 digests (multihash 0x1e)"
+    return f"the CID's digest has {len(binary) - len(_PREFIX)} bytes instead of {DIGEST_SIZE}"

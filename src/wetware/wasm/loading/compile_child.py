@@ -74,9 +74,9 @@ def main() -> None:
 def _handle_request(
     address_bytes: int, cpu_seconds: int, compiler: str, output: str, bytecode: bytes
 ) -> tuple[int, str]:
-    _limit(address_bytes, cpu_seconds)
+    _set_rlimits(address_bytes, cpu_seconds)
     try:
-        compile_ = _function(compiler)
+        compile_ = _import_function(compiler)
     except (ImportError, AttributeError) as error:
         return NO_COMPILER, str(error)
     try:
@@ -88,7 +88,7 @@ def _handle_request(
     return COMPILED, ""
 
 
-def _limit(address_bytes: int, cpu_seconds: int) -> None:
+def _set_rlimits(address_bytes: int, cpu_seconds: int) -> None:
     try:
         import resource
     except ImportError:  # not a Unix: the parent's deadline is the only limit
@@ -122,7 +122,7 @@ def _read(size: int) -> bytes:
     return data
 
 
-def _function(name: str) -> Callable[[bytes], bytes]:
+def _import_function(name: str) -> Callable[[bytes], bytes]:
     module, _, function = name.partition(":")
     return cast("Callable[[bytes], bytes]", getattr(importlib.import_module(module), function))
 

@@ -98,8 +98,8 @@ class CompiledCache:
         self.directory = private_directory(directory or cache_root() / "compiled")
         self.max_bytes = max_bytes
         self._secret = secret_in(self.directory)
-        self._listed: int | None = None  # the total size at the last listing
-        self._added = 0  # bytes written since then
+        self._bytes_at_last_listing: int | None = None  # the total size at the last listing
+        self._bytes_since_listing = 0  # bytes written since then
 
     def find(self, key: str) -> Path | None:
         """Return the path of a verified entry, or None. Counts as a use.
@@ -172,7 +172,7 @@ class CompiledCache:
         return self._secret != before
 
     def scratch(self) -> Path:
-        """Create an empty file in the directory, to be filled and passed to `adopt`, or unlinked."""
+        """Create an empty temporary file in the cache. The caller must pass it to `adopt`, or delete it."""
         import tempfile
 
         descriptor, name = tempfile.mkstemp(dir=self.directory, prefix=_SCRATCH_PREFIX)
@@ -180,7 +180,7 @@ class CompiledCache:
         return Path(name)
 
     def adopt(self, key: str, scratch: Path) -> Path | None:
-        """Like `store`, but turn a file from `scratch` into the entry.
+        """Like `store`, but rename a file from `scratch` into place instead of copying it.
 
         If this returns None, the file remains usable and still belongs to the caller.
         """
@@ -258,11 +258,11 @@ class CompiledCache:
 
     def _prune(self, wanted: int) -> None:
         """Evict entries to make space for a new one, and remove the scratch files of dead writers."""
-        self._added += wanted
+        self._bytes_since_listing += wanted
         if (
-            self._listed is not None
-            and self._listed + self._added <= self.max_bytes
-            and self._added <= self.max_bytes // 16
+            self._bytes_at_last_listing is not None
+            and self._bytes_at_last_listing + self._bytes_since_listing <= self.max_bytes
+            and self._bytes_since_listing <= self.max_bytes // 16
         ):
             return
         entries = sorted(self._entries())
@@ -274,7 +274,7 @@ class CompiledCache:
                 break
             _remove(path)
             total -= size
-        self._listed, self._added = total, 0
+        self._bytes_at_last_listing, self._bytes_since_listing = total, 0
         for path in self.directory.glob(f"{_SCRATCH_PREFIX}*"):
             with contextlib.suppress(OSError):
                 if path.lstat().st_mtime < time.time() - _SCRATCH_SECONDS:

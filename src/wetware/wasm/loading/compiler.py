@@ -26,8 +26,8 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.wasm import capi
 from wetware.wasm.engine import Component, Engine, InvalidModuleError, Module, configuration
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
-from wetware.wasm.loading.gathering import GATHERING
-from wetware.wasm.loading.preparation import PREPARATION, UNROLLING, prepare
+from wetware.wasm.loading.gathering import OUTPUT_BUFFERING_VERSION
+from wetware.wasm.loading.preparation import PREPARATION, UNROLLING_VERSION, prepare
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,9 +41,9 @@ __all__ = ["Compiler", "open_cache"]
 MAX_INLINE_CODE_BYTES: Final = 2 * 1024
 """The maximum code size of a core module that is compiled in this process."""
 MAX_INLINE_MODULE_BYTES: Final = 64 * 1024
-"""The maximum size of the rest of such a module: mostly data, which costs almost nothing to compile."""
+"""The maximum size of such a module's other sections, which cost almost nothing to compile."""
 THREADED_CHECK_BYTES: Final = 4 * 1024 * 1024
-"""The program size from which cached code is verified in a thread. Below it, the thread switch costs more."""
+"""Cached code is verified in a thread for programs of at least this size."""
 
 INTERPRETER_TIMEOUT_SECONDS: Final = 3600.0
 """The timeout for compiling the Python interpreter, which takes 10 s, or minutes on a busy machine."""
@@ -62,7 +62,7 @@ def open_cache(directory: Path | None) -> CompiledCache | None:
     try:
         return CompiledCache(directory)
     except UnsafeDirectoryError as error:
-        _log.warning("compiled programs are not kept: %s", error)
+        _log.warning("compiled programs will not be cached: %s", error)
         return None
 
 
@@ -92,12 +92,12 @@ class Compiler:
         self._own_seconds = own_seconds
         self._engine = engine
         self.cache = cache
-        self._foreign = seconds, memory_bytes
+        self._foreign_limits = seconds, memory_bytes
         self._processes: CompileProcesses | None = None
 
     def of(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
         """Return a compiler for Python interpreters, which is exempt from the timeout for programs."""
-        seconds, memory_bytes = self._foreign
+        seconds, memory_bytes = self._foreign_limits
         longest = max(INTERPRETER_TIMEOUT_SECONDS, seconds or 0.0, self._own_seconds or 0.0)
         return Compiler(
             engine,
@@ -122,17 +122,17 @@ class Compiler:
         code = info.section(10)
         size = 0 if code is None else code.end - code.start
         tiny = size <= MAX_INLINE_CODE_BYTES and len(source) - size <= MAX_INLINE_MODULE_BYTES
-        return await self._native(
+        return await self._load_or_compile(
             cid, source, self._engine.load, here if tiny else None, core=True, code_bytes=size
         )
 
-    async def kept_component(self, cid: Cid) -> Component | None:
+    async def cached_component(self, cid: Cid) -> Component | None:
         """Return a component's native code if it is cached."""
         if self.cache is None:
             return None
         return await _in_thread(self.cache.load, self._key(cid), self._engine.load_component)
 
-    async def kept_module(self, cid: Cid) -> Module | None:
+    async def cached_module(self, cid: Cid) -> Module | None:
         """Return a core module's native code if it is cached."""
         if self.cache is None:
             return None
@@ -154,30 +154,34 @@ class Compiler:
 
     async def compile_component(self, cid: Cid, source: bytes) -> Component:
         """Like `compile`, for a component."""
-        return await self._native(cid, source, self._engine.load_component, None)
+        return await self._load_or_compile(cid, source, self._engine.load_component, None)
 
     async def compile_for_workers(self, cid: Cid, source: bytes) -> IO[bytes]:
-        """Compile a core module that `compile` accepts for the worker engine, and return the open file."""
-        return await self._native(cid, source, _opened, None, core=True, worker=True)
+        """Compile a valid core module for the worker engine, and return the open file of native code."""
+        return await self._load_or_compile(cid, source, _open_binary, None, core=True, worker=True)
 
-    async def kept_for_workers(self, cid: Cid, *, core: bool = False) -> IO[bytes] | None:
+    async def open_cached_worker_code(self, cid: Cid, *, core: bool = False) -> IO[bytes] | None:
         """Open the cached native code for the worker engine, or return None.
 
         `core` is True for a core module, and False for a component.
         """
         if self.cache is None:
             return None
-        return await _in_thread(self.cache.load, self._key(cid, core=core, worker=True), _opened)
+        return await _in_thread(self.cache.load, self._key(cid, core=core, worker=True), _open_binary)
 
-    async def keep_for_workers(self, cid: Cid, source: bytes, *, core: bool = False) -> None:
+    async def cache_worker_code(self, cid: Cid, source: bytes, *, core: bool = False) -> None:
         """Compile for workers at idle priority, and cache the code."""
-        (await self._native(cid, source, _opened, None, core=core, worker=True, unhurried=True)).close()
+        (
+            await self._load_or_compile(
+                cid, source, _open_binary, None, core=core, worker=True, unhurried=True
+            )
+        ).close()
 
-    async def kept_native(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
+    async def cached_native_code(self, cid: Cid, code: Component | Module, engine: Engine) -> IO[bytes]:
         """Return an open file with the native code that one of the node's engines is running."""
         if self.cache is not None:
             key = self._key(cid, core=isinstance(code, Module), engine=engine)
-            kept: IO[bytes] | None = await _in_thread(self.cache.load, key, _opened)
+            kept: IO[bytes] | None = await _in_thread(self.cache.load, key, _open_binary)
             if kept is not None:
                 return kept
         from wetware.base.scratch import scratch_file
@@ -203,7 +207,11 @@ class Compiler:
     ) -> str:
         configured = configuration(worker=worker, command=(engine or self._engine).command)
         if core:
-            configured += f" {GATHERING}" if worker else f" {GATHERING} {UNROLLING}"
+            configured += (
+                f" {OUTPUT_BUFFERING_VERSION}"
+                if worker
+                else f" {OUTPUT_BUFFERING_VERSION} {UNROLLING_VERSION}"
+            )
         return entry_key(
             cid.digest,
             engine=f"wasmtime {capi.VERSION}",
@@ -211,7 +219,7 @@ class Compiler:
             target=self._engine.target,
         )
 
-    async def _native(
+    async def _load_or_compile(
         self,
         cid: Cid,
         source: bytes,
@@ -233,9 +241,9 @@ class Compiler:
                 return kept
         if here is not None:
             return await _in_thread(self._compile_here, key, here)
-        from wetware.wasm.loading.compiling import UNHURRIED
+        from wetware.wasm.loading.compiling import BACKGROUND_LIMITS
 
-        allowance = UNHURRIED if unhurried or self._unhurried else None
+        allowance = BACKGROUND_LIMITS if unhurried or self._unhurried else None
         return await self._compile_in_child(
             key, source, load, allowance, worker=worker, code_bytes=code_bytes
         )
@@ -265,7 +273,7 @@ class Compiler:
         # Not in the cache directory, so that a full or read-only cache only slows the next start.
         with scratch_path() as scratch:
             if allowance is None:
-                allowance = foreign(*self._foreign) if from_elsewhere.get() else own(self._own_seconds)
+                allowance = foreign(*self._foreign_limits) if from_elsewhere.get() else own(self._own_seconds)
             if worker:
                 native, interpreted = compiling.WORKER, compiling.INTERPRETING_WORKER
             else:
@@ -284,7 +292,7 @@ async def _in_thread(function: Callable[..., _T], *arguments: object) -> _T:
     return await uninterrupted(asyncio.to_thread(function, *arguments), _close)
 
 
-def _opened(path: Path) -> IO[bytes]:
+def _open_binary(path: Path) -> IO[bytes]:
     return path.open("rb")
 
 

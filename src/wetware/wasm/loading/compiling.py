@@ -43,10 +43,10 @@ from wetware.wasm.loading.compile_child import (
 )
 
 __all__ = [
+    "BACKGROUND_LIMITS",
     "COMPILER",
     "FOREIGN",
     "OWN",
-    "UNHURRIED",
     "Allowance",
     "CompileLimitError",
     "CompileProcesses",
@@ -95,10 +95,10 @@ class Allowance:
 OWN: Final = Allowance(cpu_seconds=600)
 """The default limits for programs that the node's own user runs.
 
-They allow more than six times the CPU time and twice the memory of the largest known program (99 MB: 92 s,
-2.2 GB). Wall-clock time is not limited, because a busy machine stretches it.
+They allow more than six times the CPU time and twice the memory that the largest known program needs (99 MB:
+92 s, 2.2 GB). The wall-clock timeout is very long, because compilation is slow on a busy machine.
 """
-UNHURRIED: Final = replace(OWN, at_once=1, yields=True)
+BACKGROUND_LIMITS: Final = replace(OWN, at_once=1, yields=True)
 """The limits for background recompilation of programs that already run."""
 FOREIGN: Final = Allowance(
     seconds=60.0, memory_bytes=2 * 1024 * 1024 * 1024, cpu_seconds=120, at_once=1, yields=True
@@ -130,17 +130,17 @@ class CompileProcesses:
     """
 
     def __init__(self) -> None:
-        self._gates: dict[Allowance, asyncio.Semaphore] = {}
+        self._semaphores: dict[Allowance, asyncio.Semaphore] = {}
         self._idle: _Child | None = None
-        self._dismissal: asyncio.TimerHandle | None = None
-        self._dismissed: list[_Child] = []
+        self._idle_timer: asyncio.TimerHandle | None = None
+        self._killed_children: list[_Child] = []
         self._closed = False
-        self._measured: dict[_Child, float] = {}  # the estimated CPU seconds of each
+        self._estimated_seconds: dict[_Child, float] = {}  # the estimated CPU seconds of each
 
     @property
     def progress(self) -> float | None:
         """Return the approximate completed fraction of the longest compilation, or None. Thread-safe."""
-        measured = dict(self._measured)
+        measured = dict(self._estimated_seconds)
         if not measured:
             return None
         child = max(measured, key=measured.__getitem__)
@@ -169,14 +169,14 @@ class CompileProcesses:
             CompileLimitError: A limit was reached: "compile-seconds", "compile-memory" or "compile-cpu".
             BrokenError: The child could not start, or exited without a reply.
         """
-        async with self._gates.setdefault(allowance, asyncio.Semaphore(allowance.at_once)):
+        async with self._semaphores.setdefault(allowance, asyncio.Semaphore(allowance.at_once)):
             child = await self._take(yields=allowance.yields)
             if code_bytes:
-                self._measured[child] = code_bytes * _SECONDS_PER_BYTE
+                self._estimated_seconds[child] = code_bytes * _SECONDS_PER_BYTE
             try:
                 await child.compile(bytecode, output, allowance, compiler)
             finally:
-                self._measured.pop(child, None)
+                self._estimated_seconds.pop(child, None)
                 if (
                     child.usable
                     and self._idle is None
@@ -189,43 +189,43 @@ class CompileProcesses:
 
     async def _take(self, *, yields: bool) -> _Child:
         if self._closed:
-            raise ClosedError("this node is closed and compiles nothing any more")
+            raise ClosedError("cannot compile: this node is closed")
         await self._reap()
         child, self._idle = self._idle, None
-        if self._dismissal is not None:
-            self._dismissal.cancel()
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
         if child is not None:
             if child.lives and child.yields == yields:
                 return child
             await uninterrupted(child.end())
         # Cancelling halfway through the start would leak a process.
-        return await uninterrupted(_Child.start(yields=yields), self._dismiss)
+        return await uninterrupted(_Child.start(yields=yields), self._kill_child)
 
     def _keep(self, child: _Child) -> None:
         self._idle = child
-        self._dismissal = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._expire, child)
+        self._idle_timer = asyncio.get_running_loop().call_later(IDLE_SECONDS, self._expire, child)
 
     def _expire(self, child: _Child) -> None:
         if self._idle is child:
             self._idle = None
-            self._dismiss(child)
+            self._kill_child(child)
 
-    def _dismiss(self, child: _Child) -> None:
+    def _kill_child(self, child: _Child) -> None:
         """Kill a child. `_reap` waits for it later."""
         child.kill()
-        self._dismissed.append(child)
+        self._killed_children.append(child)
 
     async def _reap(self) -> None:
-        while self._dismissed:
-            await uninterrupted(self._dismissed.pop().end())
+        while self._killed_children:
+            await uninterrupted(self._killed_children.pop().end())
 
     async def close(self) -> None:
         """Stop the idle child. Every compilation must have finished or been cancelled. Idempotent."""
         self._closed = True
-        if self._dismissal is not None:
-            self._dismissal.cancel()
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
         if self._idle is not None:
-            self._dismissed.append(self._idle)
+            self._killed_children.append(self._idle)
             self._idle = None
         await self._reap()
 
@@ -262,9 +262,7 @@ class _Child:
                     start_new_session=True,  # Ctrl-C reaches only this process, which kills the child
                 )
             except OSError as error:
-                raise BrokenError(
-                    f"no process for compiling could be started: {error.strerror or error}"
-                ) from None
+                raise BrokenError(f"cannot start the compiler process: {error.strerror or error}") from None
             cleanup.pop_all()
         return cls(process, errors, yields=yields)
 
@@ -310,7 +308,7 @@ class _Child:
         """Send a request. Return whether a reply came, its code (or the exit code), and the message."""
         stdin, stdout = self._process.stdin, self._process.stdout
         if stdin is None or stdout is None:  # pragma: no cover - both were asked for
-            raise BrokenError("the process for compiling has no pipes")
+            raise BrokenError("the compiler process has no pipes")
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):  # the child's exit code says why
             names = compiler.encode(), os.fsencode(output)
             limits = allowance.memory_bytes, allowance.cpu_seconds
@@ -361,4 +359,4 @@ def _failure(code: int, message: str, allowance: Allowance) -> WetwareError:
             used=allowance.memory_bytes,
             allowed=allowance.memory_bytes,
         )
-    return BrokenError(f"the process for compiling ended with {code}: {compiler_message(message)}")
+    return BrokenError(f"the compiler process exited with code {code}: {compiler_message(message)}")

@@ -33,9 +33,9 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["ALLOWED", "BUFFER_BYTES", "CONTENT", "GATHERING", "STREAM", "WRITTEN", "gather"]
+__all__ = ["ALLOWED", "BUFFER_BYTES", "CONTENT", "OUTPUT_BUFFERING_VERSION", "STREAM", "WRITTEN", "gather"]
 
-GATHERING: Final = "gathered-writes-2"
+OUTPUT_BUFFERING_VERSION: Final = "gathered-writes-2"
 """The version of this rewrite, for the cache keys of compiled code."""
 WRITTEN: Final = "ww:written"
 """The export name of the buffer memory.
@@ -49,11 +49,12 @@ CONTENT: Final = 64
 _MAX_BUFFERED_WRITE_BYTES: Final = 4096
 """The size of the longest write that is buffered."""
 BUFFER_BYTES: Final = 16384 - CONTENT
-"""The buffer's capacity: the part of its page that a process may use besides its own memory."""
+"""The buffer's capacity in bytes. A process may use this much in addition to its own memory."""
 _TYPES, _FUNCTIONS, _MEMORIES, _EXPORTS, _CODE = 1, 3, 5, 7, 10
 _SIGNATURE: Final = "(param i32 i32 i32 i32) (result i32)"
 
-_TEXT: Final = f"""(module (import "" "" (func $write {_SIGNATURE})) (memory $guest 1) (memory $written 0 1)
+_WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
+  (memory $guest 1) (memory $written 0 1)
   (func {_SIGNATURE} (local $used i32) (local $length i32) (local $size i64)
     (block $directly
       (br_if $directly (i32.ne (local.get 2) (i32.const 1)))
@@ -84,10 +85,10 @@ _TEXT: Final = f"""(module (import "" "" (func $write {_SIGNATURE})) (memory $gu
 
 @cache
 def _body() -> bytes:
-    """Return the function's code, up to the index of the function that it finally calls."""
+    """Return the buffering function's code, without the index in its final `fd_write` call."""
     from wetware.wasm.engine import wat_to_wasm
 
-    module = wat_to_wasm(_TEXT.encode())
+    module = wat_to_wasm(_WAT_SOURCE.encode())
     code = read_module(module).section(_CODE)
     assert code is not None
     cursor = Cursor(module, code.content, code.end)
@@ -101,7 +102,7 @@ def _body() -> bytes:
 def gather(bytecode: bytes) -> bytes:
     """Rewrite a module to buffer its short writes. Raises the errors of `read_module`."""
     info = read_module(bytecode)
-    writers = _writers(info)
+    writers = _fd_write_indices(info)
     if not writers:
         return bytecode
     data = view_of(bytecode)
@@ -131,8 +132,11 @@ def gather(bytecode: bytes) -> bytes:
     return b"".join(parts)
 
 
-def _writers(info: ModuleInfo) -> list[int]:
-    """Return the indices of `fd_write`, which may be imported twice; none if calls cannot be replaced."""
+def _fd_write_indices(info: ModuleInfo) -> list[int]:
+    """Return the function indices under which `fd_write` is imported.
+
+    The list is empty if the module's calls cannot be replaced.
+    """
     if info.kind is not ModuleKind.CORE or len(info.memories) != 1 or info.export(WRITTEN):
         return []
     memory = info.memories[0]
@@ -152,7 +156,7 @@ def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
     """Return the function bodies that call one of `functions`."""
     code = info.section(_CODE)
     assert code is not None
-    numbers = [spelling for function in functions for spelling in _spellings(leb(function))]
+    numbers = [spelling for function in functions for spelling in _index_encodings(leb(function))]
     pattern = re.compile(b"\x10(?:" + b"|".join(map(re.escape, numbers)) + b")", re.DOTALL)
     found: list[_Body] = []
     finder = CallFinder()
@@ -163,7 +167,7 @@ def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
     return found
 
 
-def _spellings(number: bytes) -> tuple[bytes, bytes]:
+def _index_encodings(number: bytes) -> tuple[bytes, bytes]:
     """Return both encodings of an index: the shortest, and the five-byte form that linkers patch."""
     return number, bytes([*[byte | 0x80 for byte in number], *[0x80] * (4 - len(number)), 0])
 

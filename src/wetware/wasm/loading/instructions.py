@@ -52,17 +52,17 @@ class Growth(NamedTuple):
 
 
 # The operand patterns. A number is LEB128: 7 bits per byte, at most 10 bytes for 64 bits.
-_MORE = rb"[\x80-\xff]{0,8}[\x00-\x7f]"
+_CONTINUATION_BYTES = rb"[\x80-\xff]{0,8}[\x00-\x7f]"
 _NUMBER = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
 _NOTHING = rb""
-_TWO = _NUMBER * 2
-_TYPE = rb"(?:[\x63\x64]" + _NUMBER + rb"|[\x00-\x62\x65-\x7f]|[\x80-\xff]" + _MORE + rb")"
+_TWO_NUMBERS = _NUMBER * 2
+_TYPE = rb"(?:[\x63\x64]" + _NUMBER + rb"|[\x00-\x62\x65-\x7f]|[\x80-\xff]" + _CONTINUATION_BYTES + rb")"
 # Bit 6 of the alignment says that the number of a memory follows it; the offset comes last.
 _MEMORY = (
     rb"(?:(?:[\x00-\x3f]|[\x80-\xbf]"
-    + _MORE
+    + _CONTINUATION_BYTES
     + rb")|(?:[\x40-\x7f]|[\xc0-\xff]"
-    + _MORE
+    + _CONTINUATION_BYTES
     + rb")"
     + _NUMBER
     + rb")"
@@ -71,26 +71,26 @@ _BYTES = {n: rb"[\x00-\xff]{%d}" % n for n in (1, 4, 8, 16)}
 _CAST = _BYTES[1] + _NUMBER * 3
 
 # The most frequent first.
-_PLAIN: list[tuple[bytes, Iterable[int]]] = [
+_PLAIN_OPCODES: list[tuple[bytes, Iterable[int]]] = [
     (_NUMBER, [*range(0x20, 0x27), 0x41, 0x42, 0x10, 0x0C, 0x0D]),  # variables, constants, call, branches
     (_NOTHING, [*range(0x45, 0xC5), 0x0B, 0x1A, 0x1B, 0x0F, 0x05, 0x00, 0x01, 0x0A, 0x19, 0xD1, 0xD3, 0xD4]),
     (_MEMORY, range(0x28, 0x3F)),
     (_TYPE, [0x02, 0x03, 0x04, 0x06]),  # block, loop, if, try
-    (_TWO, [0x11, 0x13]),  # call_indirect, return_call_indirect
+    (_TWO_NUMBERS, [0x11, 0x13]),  # call_indirect, return_call_indirect
     (_BYTES[8], [0x44]),
     (_BYTES[4], [0x43]),
     (_NUMBER, [0x07, 0x08, 0x09, 0x12, 0x14, 0x15, 0x18, 0x3F, 0xD0, 0xD2, 0xD5, 0xD6]),
 ]
-_PREFIXED: dict[int, list[tuple[bytes, Iterable[int]]]] = {
+_PREFIXED_OPCODES: dict[int, list[tuple[bytes, Iterable[int]]]] = {
     0xFB: [  # garbage collection
         (_NUMBER, [0, 1, 6, 7, 11, 12, 13, 14, 16, 20, 21, 22, 23]),
-        (_TWO, [2, 3, 4, 5, 8, 9, 10, 17, 18, 19]),
+        (_TWO_NUMBERS, [2, 3, 4, 5, 8, 9, 10, 17, 18, 19]),
         (_CAST, [24, 25]),
         (_NOTHING, [15, 26, 27, 28, 29, 30]),
     ],
     0xFC: [  # saturating conversions, bulk memory and tables (15 is table.grow), wide arithmetic
         (_NOTHING, [*range(8), 19, 20, 21, 22]),
-        (_TWO, [8, 10, 12, 14]),
+        (_TWO_NUMBERS, [8, 10, 12, 14]),
         (_NUMBER, [9, 11, 13, 16, 17]),
     ],
     0xFD: [  # SIMD
@@ -115,7 +115,7 @@ def _any_of(codes: Iterable[int]) -> bytes:
 
 def _prefixed() -> Iterator[bytes]:
     """Yield the alternatives for multi-byte opcodes: a prefix, then a number of one or two bytes."""
-    for prefix, shapes in _PREFIXED.items():
+    for prefix, shapes in _PREFIXED_OPCODES.items():
         for operands, codes in shapes:
             by_last: dict[int, list[int]] = {}
             for code in codes:
@@ -129,14 +129,14 @@ class _Patterns:
     """The regular expressions. They are compiled lazily, because that takes longer than a short run."""
 
     def __init__(self) -> None:
-        one = b"|".join([*(_any_of(codes) + operands for operands, codes in _PLAIN), *_prefixed()])
+        one = b"|".join([*(_any_of(codes) + operands for operands, codes in _PLAIN_OPCODES), *_prefixed()])
         # The bound keeps the matcher's own memory small.
         self.run = re.compile(b"(?:" + one + b"){0,500}", re.DOTALL)
         self.single = re.compile(b"(?:" + one + b")", re.DOTALL)
         self.type_alone = re.compile(_TYPE, re.DOTALL)
         self.operands = {
             (prefix, code): re.compile(operands, re.DOTALL)
-            for prefix, shapes in _PREFIXED.items()
+            for prefix, shapes in _PREFIXED_OPCODES.items()
             for operands, codes in shapes
             for code in codes
         }
@@ -156,7 +156,7 @@ def skipping(besides: frozenset[int]) -> re.Pattern[bytes]:
     """
     left_out = besides | {0x06, 0x07, 0x08, 0x09, 0x18, 0x19}
     parts = []
-    for operands, codes in _PLAIN:
+    for operands, codes in _PLAIN_OPCODES:
         if rest := [code for code in codes if code not in left_out]:
             parts.append(_any_of(rest) + (rb"[\x40-\x62\x65-\x7f]" if operands is _TYPE else operands))
     parts += [rb"\xfc[\x00-\x07]", *(each for each in _prefixed() if each.startswith(rb"\xfd"))]
@@ -188,7 +188,7 @@ class GrowthFinder:
                 continue
             cursor = Cursor(data, pos, end, "the code")
             try:
-                growth = self._special(cursor)
+                growth = self._skip_special(cursor)
             except MalformedModuleError as error:
                 raise UnknownInstructionError(str(error)) from None
             if growth is not None:
@@ -196,22 +196,22 @@ class GrowthFinder:
             pos = cursor.pos
         return found
 
-    def pass_over(self, cursor: Cursor) -> None:
+    def skip_instruction(self, cursor: Cursor) -> None:
         """Skip one instruction of any kind. See `find` for errors."""
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:
-            self._special(cursor)
+            self._skip_special(cursor)
         else:
             cursor.pos = match.end()
 
-    def _take(self, steps: int) -> None:
+    def _spend_steps(self, steps: int) -> None:
         self._steps -= steps
         if self._steps < 0:
             raise UnknownInstructionError("the code has too many instructions that take long to read")
 
-    def _special(self, cursor: Cursor) -> Growth | None:
+    def _skip_special(self, cursor: Cursor) -> Growth | None:
         """Skip one instruction that the regular expression does not cover."""
-        self._take(1)
+        self._spend_steps(1)
         start = cursor.pos
         opcode = cursor.byte()
         match opcode:
@@ -222,9 +222,9 @@ class GrowthFinder:
                 self._labels(cursor, cursor.unsigned() + 1)
             case 0x1C:  # select with its types
                 count = cursor.unsigned()
-                self._take(count)
+                self._spend_steps(count)
                 for _ in range(count):
-                    _pass(_patterns().type_alone, cursor)
+                    _skip_operands(_patterns().type_alone, cursor)
             case 0x1F:
                 self._try_table(cursor)
             case 0xFB | 0xFC | 0xFD | 0xFE:
@@ -234,7 +234,7 @@ class GrowthFinder:
                     return Growth(start, cursor.pos, table=True, target=target)
                 if (opcode, code) not in _patterns().operands:
                     raise UnknownInstructionError(f"instruction 0x{opcode:02x} 0x{code:02x} is not known")
-                _pass(_patterns().operands[opcode, code], cursor)
+                _skip_operands(_patterns().operands[opcode, code], cursor)
             case _:
                 raise UnknownInstructionError(f"instruction 0x{opcode:02x} is not known, or it is cut short")
         return None
@@ -243,15 +243,15 @@ class GrowthFinder:
         start = cursor.skip(count)  # each takes at least one byte, and almost always exactly one
         if bytes(cursor.data[start : cursor.pos]).isascii():
             return
-        self._take(count)
+        self._spend_steps(count)
         cursor.pos = start
         for _ in range(count):
             cursor.unsigned()
 
     def _try_table(self, cursor: Cursor) -> None:
-        _pass(_patterns().type_alone, cursor)
+        _skip_operands(_patterns().type_alone, cursor)
         count = cursor.unsigned()
-        self._take(count)
+        self._spend_steps(count)
         for _ in range(count):
             kind = cursor.byte()
             if kind > 3:
@@ -282,7 +282,7 @@ class CallFinder(GrowthFinder):
                     continue
                 cursor = Cursor(data, pos, end, "the code")
                 try:
-                    self._special(cursor)
+                    self._skip_special(cursor)
                 except MalformedModuleError as error:
                     raise UnknownInstructionError(str(error)) from None
                 pos = cursor.pos
@@ -302,7 +302,7 @@ def skip_expression(cursor: Cursor) -> None:
         cursor.pos = match.end()
 
 
-def _pass(operands: re.Pattern[bytes], cursor: Cursor) -> None:
+def _skip_operands(operands: re.Pattern[bytes], cursor: Cursor) -> None:
     passed = operands.match(cursor.data, cursor.pos, cursor.end)
     if passed is None:
         raise cursor.short()

@@ -39,7 +39,7 @@ from wetware.wasm.loading.module import (
     read_module,
 )
 from wetware.wasm.loading.preparation import defers_start
-from wetware.wasm.loading.refused_tables import tell_refused_tables
+from wetware.wasm.loading.refused_tables import report_refused_table_growth
 from wetware.wasm.loading.runnable import GIVEN, check_runnable, what_it_needs
 from wetware.wasm.memory_budget import memory_budget
 from wetware.wasm.memory_maps import maps_for
@@ -62,7 +62,7 @@ MAX_IDLE_BYTES: Final = 256 * 1024 * 1024
 SMALL_PROGRAM_BYTES: Final = 4096
 """The size up to which a loaded program is looked up by its content, without hashing."""
 SLOW_NOTICE_SECONDS: Final = 0.5
-"""The time after which a message says that a program is being compiled."""
+"""How long compilation may take before the user is told that it is in progress."""
 
 MTIME_GRANULARITY_SECONDS: Final = 2.0
 """The coarsest resolution of file system timestamps."""
@@ -115,9 +115,9 @@ class Loader:
         self._programs: OrderedDict[Cid, Program] = OrderedDict()
         self._by_file: OrderedDict[tuple[str, int, int, int, int, int], Cid] = OrderedDict()
         self._by_content: OrderedDict[Source, Cid] = OrderedDict()  # of short programs
-        self._kept_bytes = 0
-        self._making: dict[Cid, _PendingLoad] = {}
-        self._given_up: set[asyncio.Task[Program]] = set()
+        self._loaded_bytes = 0
+        self._pending_loads: dict[Cid, _PendingLoad] = {}
+        self._cancelled_loads: set[asyncio.Task[Program]] = set()
         self._component_linkage: ComponentLinkage | None = None
         self._worker_codes: WorkerCodes | None = None
         self._interpreters: Interpreters | None = None
@@ -125,12 +125,12 @@ class Loader:
         self.start_module_compiler: Callable[[Program, float, WorkerCode | None], ModuleCompiler] | None = (
             None
         )
-        """Starts a module compiler process with a CPU limit in seconds, in a worker if given worker code.
+        """Starts a module compiler process, given a CPU limit in seconds and, for isolation, worker code.
 
         Raises `LimitError`.
         """
         self.run_alone: RunAlone | None = None
-        """Runs the process that preloads modules. If None, programs import them themselves."""
+        """Runs the process that preloads modules. If None, each process imports its own modules."""
         self._preloading: Preloading | None = None
 
     @property
@@ -208,10 +208,10 @@ class Loader:
         if program is not None:
             self._programs.move_to_end(cid)
             return program
-        making = self._making.get(cid)
+        making = self._pending_loads.get(cid)
         if making is None:
-            making = self._making[cid] = _PendingLoad(asyncio.ensure_future(self._make(cid, source)))
-            making.task.add_done_callback(partial(self._made, cid))
+            making = self._pending_loads[cid] = _PendingLoad(asyncio.ensure_future(self._make(cid, source)))
+            making.task.add_done_callback(partial(self._on_load_done, cid))
         making.waiting += 1
         try:
             if on_slow is not None:
@@ -221,20 +221,20 @@ class Loader:
             return await asyncio.shield(making.task)
         finally:
             making.waiting -= 1
-            if not making.waiting and self._making.get(cid) is making and not making.task.done():
+            if not making.waiting and self._pending_loads.get(cid) is making and not making.task.done():
                 self._cancel_load(cid, making)
 
     def _cancel_load(self, cid: Cid, making: _PendingLoad) -> None:
         """Cancel a load that no caller is waiting for. The next caller starts over."""
-        del self._making[cid]
-        self._given_up.add(making.task)
+        del self._pending_loads[cid]
+        self._cancelled_loads.add(making.task)
         making.task.cancel()
 
-    def _made(self, cid: Cid, task: asyncio.Task[Program]) -> None:
-        self._given_up.discard(task)
-        making = self._making.get(cid)
+    def _on_load_done(self, cid: Cid, task: asyncio.Task[Program]) -> None:
+        self._cancelled_loads.discard(task)
+        making = self._pending_loads.get(cid)
         if making is not None and making.task is task:
-            del self._making[cid]
+            del self._pending_loads[cid]
         if not task.cancelled():
             task.exception()  # marks the error as seen: all callers may be gone, and asyncio would log it
 
@@ -255,7 +255,7 @@ class Loader:
             program.keep(pinned=False)
         else:
             program.keep(pinned=True)
-        self._kept_bytes += program.size
+        self._loaded_bytes += program.size
         self._drop_idle()
         return program
 
@@ -282,7 +282,7 @@ class Loader:
         problems: list[Exception] = list(check_component(info))
         if problems:
             raise NotRunnableError(problems)
-        ready = await asyncio.to_thread(lambda: tell_refused_tables(quicken(source)))
+        ready = await asyncio.to_thread(lambda: report_refused_table_growth(quicken(source)))
         if ready is not source:
             info = await asyncio.to_thread(read_component, ready)
         component = await self.compiler.compile_component(cid, ready)
@@ -308,7 +308,10 @@ class Loader:
         return self._engine.includes(program.engine)
 
     async def load_in(self, runner: Runner, source: bytes) -> Program:
-        """Load a Python program into an interpreter from a snapshot. Raises `NotRunnableError`."""
+        """Load a Python program for the interpreter that came with a snapshot.
+
+        Raises `NotRunnableError`.
+        """
         return await self._python(Cid.of(source), source, runner)
 
     async def _python(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
@@ -353,14 +356,14 @@ class Loader:
         if self._interpreters is None:
             from wetware.wasm.python.interpreters import Interpreters
 
-            self._interpreters = Interpreters(self._engine, self.compiler, self._drop_those_of)
+            self._interpreters = Interpreters(self._engine, self.compiler, self._drop_programs_of)
         return self._interpreters
 
-    def _drop_those_of(self, runner: Runner) -> None:
+    def _drop_programs_of(self, runner: Runner) -> None:
         """Drop the programs of a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
             if getattr(program, "runner", None) is runner:
-                self._kept_bytes -= self._programs.pop(cid).size
+                self._loaded_bytes -= self._programs.pop(cid).size
                 program.drop()
 
     def _program(self, cid: Cid, info: ModuleInfo, module: Module) -> Program:
@@ -395,15 +398,18 @@ class Loader:
 
     def _drop_idle(self) -> None:
         while len(self._programs) > MAX_IDLE_PROGRAMS or (
-            self._kept_bytes > MAX_IDLE_BYTES and len(self._programs) > 1
+            self._loaded_bytes > MAX_IDLE_BYTES and len(self._programs) > 1
         ):
             _, oldest = self._programs.popitem(last=False)
-            self._kept_bytes -= oldest.size
+            self._loaded_bytes -= oldest.size
             oldest.drop()  # its native code is freed with the last reference
 
     async def close(self) -> None:
         """Drop every program, and cancel the loads in progress."""
-        under_way: list[asyncio.Future[Any]] = [*self._given_up, *(m.task for m in self._making.values())]
+        under_way: list[asyncio.Future[Any]] = [
+            *self._cancelled_loads,
+            *(m.task for m in self._pending_loads.values()),
+        ]
         for task in under_way:
             task.cancel()
         await asyncio.gather(*under_way, return_exceptions=True)

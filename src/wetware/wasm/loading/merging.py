@@ -36,7 +36,7 @@ _CALL, _RETURN_CALL, _CALL_INDIRECT, _RETURN_CALL_INDIRECT = 0x10, 0x12, 0x11, 0
 _GLOBAL_GET, _GLOBAL_SET, _REF_FUNC, _I32_CONST, _I32_ADD, _END = 0x23, 0x24, 0xD2, 0x41, 0x6A, 0x0B
 _I32: Final = 0x7F
 _BLOCKS: Final = frozenset((0x02, 0x03, 0x04))
-_CHANGED: Final = frozenset(
+_RENUMBERED_OPCODES: Final = frozenset(
     (_CALL, _RETURN_CALL, _CALL_INDIRECT, _RETURN_CALL_INDIRECT, _GLOBAL_GET, _GLOBAL_SET, _REF_FUNC)
 )
 """Instructions with an index that merging changes."""
@@ -49,7 +49,7 @@ class UnmergeableError(Exception):
 
 
 class Item(NamedTuple):
-    """An export of a part, by name; or, if the part is -1, an external function, by number."""
+    """A reference to a part's export by name. If `part` is -1, it is an external function's number."""
 
     part: int
     name: str | int
@@ -72,8 +72,8 @@ class Shared:
     places: dict[str, int] = field(default_factory=dict)
 
 
-class _Place(NamedTuple):
-    """A definition in a part, by its index there; or, if the part is -1, an external function."""
+class _Definition(NamedTuple):
+    """The location of a definition: its part, and its index there. Part -1 means an external function."""
 
     part: int
     number: int
@@ -81,11 +81,11 @@ class _Place(NamedTuple):
 
 @dataclass(slots=True)
 class Part:
-    """One of the modules that are merged.
+    """One of the modules to merge.
 
     Attributes:
-        data: the module's bytes.
-        given: the function that gives the source of an import, by module and name.
+        data: The module's bytes.
+        given: Resolves an import, given its module and name.
     """
 
     data: Buffer
@@ -127,43 +127,43 @@ class Part:
                     readers[number](content)
                 content.done()
             else:
-                raise UnmergeableError(f"section {number}")
+                raise UnmergeableError(f"a module has an unsupported section with id {number}")
 
-    def _taken(self, cursor: Cursor, start: int) -> bytes:
+    def _bytes_since(self, cursor: Cursor, start: int) -> bytes:
         return bytes(self.data[start : cursor.pos])
 
     def _type(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
-            raise UnmergeableError("a non-function type")
+            raise UnmergeableError("a module declares a non-function type")
         for _ in range(2):
             for _ in range(cursor.unsigned()):
                 self._value_type(cursor)
-        self.types.append(self._taken(cursor, start))
+        self.types.append(self._bytes_since(cursor, start))
 
     @staticmethod
     def _value_type(cursor: Cursor) -> None:
         if cursor.byte() in (0x63, 0x64):
-            raise UnmergeableError("a type of references")
+            raise UnmergeableError("a module uses typed references")
 
     def _limits(self, cursor: Cursor) -> bytes:
         start, flags = cursor.pos, cursor.byte()
         if flags > 1:
-            raise UnmergeableError("a memory or table of another kind")
+            raise UnmergeableError("a module has a shared or 64-bit memory or table")
         for _ in range(1 + flags):
             cursor.unsigned()
-        return self._taken(cursor, start)
+        return self._bytes_since(cursor, start)
 
     def _table(self, cursor: Cursor) -> None:
         if cursor.byte() != 0x70:
-            raise UnmergeableError("a table of another kind")
+            raise UnmergeableError("a module has a table whose elements are not functions")
         self.tables.append(b"\x70" + self._limits(cursor))
 
     def _import(self, cursor: Cursor) -> None:
         item = self.given(cursor.name(_MAX_NAME), cursor.name(_MAX_NAME))
         kind = cursor.byte()
         if kind > GLOBAL:
-            raise UnmergeableError("an import of another kind")
+            raise UnmergeableError("a module has an unsupported kind of import")
         self.imports[kind].append(item)
         if kind == FUNCTION:
             self.import_types.append(cursor.unsigned())
@@ -177,11 +177,11 @@ class Part:
     def _expression(self, cursor: Cursor) -> bytes:
         start = cursor.pos
         skip_expression(cursor)
-        return self._taken(cursor, start)
+        return self._bytes_since(cursor, start)
 
     def _global(self, cursor: Cursor) -> None:
         start = cursor.skip(2)
-        self.globals.append((self._taken(cursor, start), self._expression(cursor)))
+        self.globals.append((self._bytes_since(cursor, start), self._expression(cursor)))
 
     def _export(self, cursor: Cursor) -> None:
         name = cursor.name(_MAX_NAME)
@@ -190,10 +190,10 @@ class Part:
     def _element(self, cursor: Cursor) -> None:
         kind = cursor.unsigned()
         if kind not in (0, 2) or (kind and cursor.unsigned()):
-            raise UnmergeableError("a segment of another kind")
+            raise UnmergeableError("a module has an unsupported kind of element segment")
         offset = self._expression(cursor)
         if kind and cursor.byte():
-            raise UnmergeableError("a segment of another kind")
+            raise UnmergeableError("a module has an unsupported kind of element segment")
         self.elements.append((offset, [cursor.unsigned() for _ in range(cursor.unsigned())]))
 
     def _body(self, cursor: Cursor) -> None:
@@ -225,10 +225,10 @@ def merge(
     """
     for part in parts:
         part.read()
-    return _Merging(parts).run(exports, shared)
+    return _ModuleMerger(parts).run(exports, shared)
 
 
-class _Merging:
+class _ModuleMerger:
     def __init__(self, parts: list[Part]) -> None:
         self.parts = parts
         self.types: dict[bytes, int] = {}
@@ -238,18 +238,18 @@ class _Merging:
         self.first_global: list[int] = []
         self.changed: set[int] = set()  # the globals that code modifies
 
-    def _resolve(self, part: int, kind: int, index: int) -> _Place:
+    def _resolve(self, part: int, kind: int, index: int) -> _Definition:
         """Resolve an index in a part to the definition that it refers to."""
         while index < len(found := self.parts[part].imports[kind]):
             part, name = found[index]
             if part < 0:
                 if kind != FUNCTION or not isinstance(name, int):
-                    raise UnmergeableError("an external import that is not a function")
-                return _Place(-1, name)
+                    raise UnmergeableError("an external import is not a function")
+                return _Definition(-1, name)
             actual, index = self.parts[part].exports[str(name)]
             if actual != kind:
-                raise UnmergeableError("an import of another kind")
-        return _Place(part, index - len(found))
+                raise UnmergeableError("an import and the export that it refers to differ in kind")
+        return _Definition(part, index - len(found))
 
     def _function(self, part: int, index: int) -> int:
         place = self._resolve(part, FUNCTION, index)
@@ -267,7 +267,7 @@ class _Merging:
     def run(self, exports: dict[str, Item], shared: Shared | None) -> tuple[bytes, list[int]]:
         parts = self.parts
         if sum(len(part.tables) for part in parts) != 1 or sum(len(part.memories) for part in parts) != 1:
-            raise UnmergeableError("several memories or tables")
+            raise UnmergeableError("the modules must define exactly one memory and one table")
         for number, part in enumerate(parts):
             for index, kind in enumerate(part.import_types):
                 place = self._resolve(number, FUNCTION, index)
@@ -321,9 +321,9 @@ class _Merging:
                 place = self._resolve(part, GLOBAL, cursor.unsigned())
                 stack.append(self._value(place.part, self.parts[place.part].globals[place.number][1]))
             elif code == _I32_ADD:
-                stack.append(_wrapped(stack.pop() + stack.pop()))
+                stack.append(_wrap_to_i32(stack.pop() + stack.pop()))
             else:
-                raise UnmergeableError("an expression that is not known")
+                raise UnmergeableError("a constant expression has an unsupported instruction")
         return stack.pop()
 
     def _constant(self, part: int, expression: bytes) -> bytes:
@@ -336,7 +336,7 @@ class _Merging:
         elif kind == GLOBAL:
             index = self._global(item.part, index)
             if index not in self.changed:  # its value is inlined in the code
-                raise UnmergeableError("a global that is exported")
+                raise UnmergeableError("a global whose value is inlined cannot be exported")
         else:
             index = 0
         return export_entry(name, kind, index)
@@ -394,11 +394,11 @@ class _Merging:
                     cursor.pos += 1
                     self.changed.add(self._global(number, cursor.unsigned()))
                 else:
-                    _pass(part.data, cursor, other)
+                    _skip_unaffected(part.data, cursor, other)
 
     def _bodies(self, number: int, part: Part) -> Iterator[bytes]:
         """Yield a part's functions, rewritten with the merged module's indices."""
-        data, run, other = part.data, skipping(_CHANGED), GrowthFinder()
+        data, run, other = part.data, skipping(_RENUMBERED_OPCODES), GrowthFinder()
 
         @cache
         def function(index: int) -> bytes:
@@ -441,7 +441,7 @@ class _Merging:
                     new = bytes([code]) + signed_leb(type_index(cursor.signed(33)))
                 else:
                     cursor.pos = at
-                    _pass(data, cursor, other)
+                    _skip_unaffected(data, cursor, other)
                     continue
                 pieces += [data[copied:at], new]
                 copied = cursor.pos
@@ -458,13 +458,13 @@ def _after_locals(data: Buffer, start: int, end: int) -> Cursor:
     return cursor
 
 
-def _pass(data: Buffer, cursor: Cursor, finder: GrowthFinder) -> None:
-    """Skip an instruction that has no index that merging changes."""
+def _skip_unaffected(data: Buffer, cursor: Cursor, finder: GrowthFinder) -> None:
+    """Skip an instruction whose operands are not affected by merging."""
     code, following = data[cursor.pos], data[min(cursor.pos + 1, cursor.end - 1)]
     if code in (0x06, 0x07, 0x08, 0x09, 0x18, 0x19, 0x1F, 0xFB) or (code == 0xFC and following in _SEGMENTS):
-        raise UnmergeableError(f"instruction 0x{code:02x} 0x{following:02x}")
-    finder.pass_over(cursor)
+        raise UnmergeableError(f"unsupported instruction 0x{code:02x} 0x{following:02x}")
+    finder.skip_instruction(cursor)
 
 
-def _wrapped(value: int) -> int:
+def _wrap_to_i32(value: int) -> int:
     return (value + (1 << 31)) % (1 << 32) - (1 << 31)

@@ -78,7 +78,7 @@ MAX_ITEM_BYTES = 4 * 1024 * 1024
 
 _MAGIC = b"\0asm"
 _KINDS = ("function", "table", "memory", "global", "tag")
-_NAMES = {
+_SECTION_NAMES = {
     0: "custom",
     1: "type",
     2: "import",
@@ -151,16 +151,16 @@ class ModuleInfo:
     """The declarations of a module.
 
     Attributes:
-        kind: a core module, or a component (about which nothing more is said here).
-        size: bytes.
-        imports, exports: in the module's own order.
-        memories, tables: imported ones first, as instructions count them.
-        types: the function types by index, None for others.
-        functions, imported_functions: the type indices of the functions that the module defines or imports.
-        globals: the number of globals, imported ones included.
-        start: the index of the function that runs at instantiation, or None.
-        code_bytes, data_bytes: the sizes of the code section and of the data section.
-        sections: all sections in order, custom ones included.
+        kind: Whether this is a core module or a component. For a component, only `size` is filled in.
+        size: The size in bytes.
+        imports, exports: The imports and exports, in the module's own order.
+        memories, tables: The memories and tables in index order, so imported ones come first.
+        types: The function types by index; None for other types.
+        functions, imported_functions: The type indices of the functions that the module defines or imports.
+        globals: The number of globals, including imported ones.
+        start: The index of the function that runs at instantiation, or None.
+        code_bytes, data_bytes: The sizes of the code section and of the data section.
+        sections: All sections in order, including custom ones.
     """
 
     kind: ModuleKind
@@ -207,7 +207,7 @@ class ModuleInfo:
 
 
 def kind_of(source: bytes | bytearray | memoryview | mmap.mmap) -> ModuleKind:
-    """Classify a program by its first bytes, or text by its first bracket after whitespace and comments."""
+    """Classify a program by its first bytes. Text must start with a parenthesis, after any comments."""
     head = bytes(view_of(source)[:65536])
     if head[:4] == _MAGIC and len(head) >= 8:
         if head[4:8] == b"\1\0\0\0":
@@ -230,7 +230,7 @@ def read_module(
     data = view_of(source)
     if len(data) > max_bytes:
         raise ModuleTooLargeError(
-            f"the module has {len(data)} bytes where {max_bytes} are allowed; strip it, or raise the limit",
+            f"the module has {len(data)} bytes, but the limit is {max_bytes}; strip it, or raise the limit",
             limit="module-bytes",
             used=len(data),
             allowed=max_bytes,
@@ -244,11 +244,11 @@ def read_module(
     _read_sections(Cursor(data, 8, len(data)), info)
     to_read = sum(s.end - s.content for s in info.sections if s.id in _READERS)
     if to_read > MAX_ITEM_BYTES:
-        raise _too_many("declarations", to_read, MAX_ITEM_BYTES, "declaration-bytes")
+        raise _too_many_error("declarations", to_read, MAX_ITEM_BYTES, "declaration-bytes")
     for section in info.sections:
         reader = _READERS.get(section.id)
         if reader is not None:
-            cursor = Cursor(data, section.content, section.end, f"the {_NAMES[section.id]} section")
+            cursor = Cursor(data, section.content, section.end, f"the {_SECTION_NAMES[section.id]} section")
             reader(cursor, info)
             cursor.done()
     _check_code(data, info)
@@ -290,13 +290,13 @@ def _not_a_module(head: bytes, size: int, kind: ModuleKind) -> LocalError:
     if what is not None:
         return NotWasmError(f"this is not WebAssembly but {what}")
     return NotWasmError(
-        "this is not WebAssembly: a module begins with the bytes 00 61 73 6d, text with a bracket"
+        "this is not WebAssembly: a module begins with the bytes 00 61 73 6d, or with '(' if it is text"
     )
 
 
-def _too_many(what: str, used: int, allowed: int, limit: str) -> ModuleTooLargeError:
+def _too_many_error(what: str, used: int, allowed: int, limit: str) -> ModuleTooLargeError:
     return ModuleTooLargeError(
-        f"the module has {used} {what} where {allowed} are allowed; give a smaller program",
+        f"the module has {used} {what}, but the limit is {allowed}; use a smaller program",
         limit=limit,
         used=used,
         allowed=allowed,
@@ -306,7 +306,7 @@ def _too_many(what: str, used: int, allowed: int, limit: str) -> ModuleTooLargeE
 def _count(cursor: Cursor, what: str, allowed: int, already: int = 0) -> int:
     count = cursor.unsigned()
     if count + already > allowed:
-        raise _too_many(what, count + already, allowed, f"module-{what}")
+        raise _too_many_error(what, count + already, allowed, f"module-{what}")
     return count
 
 
@@ -317,21 +317,23 @@ def _read_sections(cursor: Cursor, info: ModuleInfo) -> None:
         number = cursor.byte()
         size = cursor.unsigned()
         content = cursor.skip(size)
-        if number not in _NAMES:
-            raise cursor.wrong(f"has a section of number {number}, which is not known")
+        if number not in _SECTION_NAMES:
+            raise cursor.wrong(f"has a section with the unknown id {number}")
         name = ""
         if number:
             before, place = place, SECTION_ORDER.index(number)
             if place <= before:
-                raise cursor.wrong(f"has its {_NAMES[number]} section twice or out of order")
+                raise cursor.wrong(f"has its {_SECTION_NAMES[number]} section twice or out of order")
         else:
             name = Cursor(cursor.data, content, cursor.pos, "a custom section").name(MAX_NAME_BYTES)
         info.sections.append(Section(number, start, content, cursor.pos, name))
         name_bytes += len(name)
         if name_bytes > MAX_ITEM_BYTES:
-            raise _too_many("bytes of section names", name_bytes, MAX_ITEM_BYTES, "module-section-names")
+            raise _too_many_error(
+                "bytes of section names", name_bytes, MAX_ITEM_BYTES, "module-section-names"
+            )
         if len(info.sections) > MAX_SECTIONS:
-            raise _too_many("sections", len(info.sections), MAX_SECTIONS, "module-sections")
+            raise _too_many_error("sections", len(info.sections), MAX_SECTIONS, "module-sections")
 
 
 def _read_type_section(cursor: Cursor, info: ModuleInfo) -> None:
@@ -359,7 +361,7 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
                 cursor.byte()
                 what = str(info.types[_type_index(cursor, info)])
             case _:
-                raise cursor.wrong(f"asks for a thing of kind 0x{kind:02x}, which is not known")
+                raise cursor.wrong(f"has an import of the unknown kind 0x{kind:02x}")
         info.imports.append(Import(module, name, _KINDS[kind], what))
     _check_count("tables", len(info.tables), MAX_TABLES)
     _check_count("memories", len(info.memories), MAX_MEMORIES)
@@ -367,13 +369,13 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
 
 def _check_count(what: str, used: int, allowed: int) -> None:
     if used > allowed:
-        raise _too_many(what, used, allowed, f"module-{what}")
+        raise _too_many_error(what, used, allowed, f"module-{what}")
 
 
 def _type_index(cursor: Cursor, info: ModuleInfo) -> int:
     index = cursor.unsigned()
     if index >= len(info.types):
-        raise cursor.wrong(f"names type {index} where {len(info.types)} are declared")
+        raise cursor.wrong(f"refers to type {index}, but only {len(info.types)} are declared")
     return index
 
 
@@ -401,7 +403,7 @@ def _read_exports(cursor: Cursor, info: ModuleInfo) -> None:
     for _ in range(_count(cursor, "exports", MAX_EXPORTS)):
         name, kind, index = cursor.name(MAX_NAME_BYTES), cursor.byte(), cursor.unsigned()
         if kind >= len(_KINDS):
-            raise cursor.wrong(f"exports a thing of kind 0x{kind:02x}, which is not known")
+            raise cursor.wrong(f"has an export of the unknown kind 0x{kind:02x}")
         info.exports.append(Export(name, _KINDS[kind], index, None if kind else info.function_type(index)))
 
 
@@ -432,6 +434,5 @@ def _check_code(data: Buffer, info: ModuleInfo) -> None:
         bodies = Cursor(data, section.content, section.end, "the code section").unsigned()
     if bodies != len(info.functions):
         raise MalformedModuleError(
-            f"the module declares {len(info.functions)} functions and has the code of {bodies}; "
-            "build it again"
+            f"the module declares {len(info.functions)} functions but has {bodies} bodies; build it again"
         )

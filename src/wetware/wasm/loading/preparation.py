@@ -20,11 +20,11 @@ from wetware.wasm.loading.types import FuncType
 if TYPE_CHECKING:
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["PREPARATION", "START", "UNROLLING", "defers_start", "prepare"]
+__all__ = ["PREPARATION", "START", "UNROLLING_VERSION", "defers_start", "prepare"]
 
 PREPARATION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
-"""The versions of these rewrites and of those for components. Changing one invalidates cached code."""
-UNROLLING: Final = "unrolled-loops-1"
+"""The combined version of the module and component rewrites. Changing it invalidates cached code."""
+UNROLLING_VERSION: Final = "unrolled-loops-1"
 """The version of the last rewrite, loop unrolling."""
 START: Final = "ww:start"
 
@@ -42,14 +42,14 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
     Raises the errors of `read_module`.
     """
     from wetware.wasm.loading.gathering import gather  # lazy: cached programs need neither
-    from wetware.wasm.loading.refused_tables import tell_refused_tables
+    from wetware.wasm.loading.refused_tables import report_refused_table_growth
     from wetware.wasm.loading.unrolling import unroll
 
     info = info or read_module(bytecode)
     if defers_start(info):
         assert info.start is not None
-        bytecode = _started_later(bytecode, export_entry(START, 0, info.start))
-    bytecode = tell_refused_tables(gather(bytecode))
+        bytecode = _defer_start_function(bytecode, export_entry(START, 0, info.start))
+    bytecode = report_refused_table_growth(gather(bytecode))
     return unroll(bytecode) if epochs else bytecode
 
 
@@ -64,7 +64,7 @@ def defers_start(info: ModuleInfo) -> bool:
     )
 
 
-def _started_later(bytecode: bytes, export: bytes) -> bytes:
+def _defer_start_function(bytecode: bytes, export: bytes) -> bytes:
     data = view_of(bytecode)
     parts: list[Buffer] = [data[:8]]
     for section in read_module(bytecode).sections:

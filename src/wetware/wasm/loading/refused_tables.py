@@ -28,7 +28,7 @@ from wetware.wasm.loading.module import MAX_FUNCTIONS, SECTION_ORDER, ModuleInfo
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["tell_refused_tables"]
+__all__ = ["report_refused_table_growth"]
 
 _GROW: Final = re.compile(rb"\xfc(?:\x0f|\x8f)")
 """The first bytes of a `table.grow`, whose opcode number may have one redundant byte."""
@@ -39,7 +39,7 @@ _I32, _I64 = 0x7F, 0x7E
 _Body = tuple[int, int, list[Growth]]  # start (at the size field), end, and growths
 
 
-def tell_refused_tables(bytecode: bytes) -> bytes:
+def report_refused_table_growth(bytecode: bytes) -> bytes:
     """Rewrite a module, or a component's core modules, to report refused table growth."""
     if not _GROW.search(bytecode):
         return bytecode
@@ -53,7 +53,7 @@ def tell_refused_tables(bytecode: bytes) -> bytes:
         while cursor.pos < len(data):
             begin, number, size = cursor.pos, cursor.byte(), cursor.unsigned()
             content = bytes(data[cursor.skip(size) : cursor.pos]) if number == _CORE_MODULE else b""
-            made = tell_refused_tables(content)
+            made = report_refused_table_growth(content)
             parts += [data[begin : cursor.pos]] if made is content else _section(number, [made])
         return b"".join(parts)
     except WetwareError:  # the engine refuses a malformed module

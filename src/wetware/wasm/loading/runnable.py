@@ -66,11 +66,11 @@ class Needs:
     """The requirements of a program.
 
     Attributes:
-        wasi: the names of the WASI preview 1 functions that it imports, sorted.
-        others: all other imports, as "module.name", sorted.
-        has_start: whether the program exports a `_start` that can be run.
-        exports_memory: whether the program exports its memory as `memory`.
-        minimum_memory: bytes of all memories at the start.
+        wasi: The names of the WASI preview 1 functions that the program imports, sorted.
+        others: All other imports, as "module.name", sorted.
+        has_start: Whether the program exports a `_start` that can be run.
+        exports_memory: Whether the program exports its memory as `memory`.
+        minimum_memory: The total initial size of all memories, in bytes.
     """
 
     wasi: tuple[str, ...]
@@ -124,11 +124,11 @@ def _import_problem(wanted: Import, provided: Mapping[tuple[str, str], FuncType]
     if wanted.kind != "function" or given is None:
         thing = "" if wanted.kind == "function" else f"the {wanted.kind} "
         return UnknownImportError(
-            f"the program asks for {thing}{wanted}, which is not given here; {_advice(wanted)}"
+            f"the program imports {thing}{wanted}, which this host does not provide; {_advice(wanted)}"
         )
     if given != wanted.type:
         return ImportTypeError(
-            f"the program asks for {wanted} as {wanted.type}, but it is {given}; "
+            f"the program imports {wanted} as {wanted.type}, but its type is {given}; "
             "build it with a current WASI SDK"
         )
     return None
@@ -137,11 +137,11 @@ def _import_problem(wanted: Import, provided: Mapping[tuple[str, str], FuncType]
 def _advice(wanted: Import) -> str:
     if isinstance(wanted.type, MemoryType):
         if wanted.type.shared:
-            return "it was built with threads, of which a guest has one: build it without (no -pthread)"
+            return "it was built with threads, but a guest has only one: build it without -pthread"
         return "build it with a memory of its own (without --import-memory)"
     match wanted.module:
         case "wasi_snapshot_preview1":
-            return "build it for a command of WASI preview 1 without this call"
+            return "build it as a WASI preview 1 command that does not use this call"
         case "wasi_unstable":
             return "it was built for WASI preview 0: build it with a current WASI SDK"
         case "wasi":
@@ -160,7 +160,7 @@ def _advice(wanted: Import) -> str:
         case "env" if wanted.name in {"abort", "seed", "trace"}:
             return "AssemblyScript builds for WASI with @assemblyscript/wasi-shim"
         case "env":
-            return "link what defines it, or build for wasm32-wasi in place of a browser"
+            return "link the library that defines it, or build for wasm32-wasi instead of a browser"
         case _:
             return "build it without this import"
 
@@ -186,6 +186,6 @@ def _start_problem(info: ModuleInfo) -> MissingStartError | None:
         return MissingStartError(f"missing export: _start is a {export.kind}, not the main function")
     if export.type != FuncType():
         return MissingStartError(
-            f"missing export: _start is a function {export.type}; it takes nothing and gives nothing"
+            f"missing export: _start is a function {export.type}; it must have no parameters and no results"
         )
     return None

@@ -1,7 +1,7 @@
-"""The types that a module declares: functions, memories, tables; and how they are read.
+"""Parses the function, memory and table types that a module declares.
 
-A value's type is a short text, as in the text format: "i32", "funcref", "(ref null 3)". Sizes of memories
-are in pages, those of tables in elements.
+A value type is represented as in the text format: "i32", "funcref", "(ref null 3)". Memory sizes are in
+pages, and table sizes are in elements.
 
 Source: WebAssembly core specification 3.0, section 5.3.
 """
@@ -95,7 +95,7 @@ class MemoryType:
 
     @property
     def maximum_bytes(self) -> int:
-        """The size that the memory can never exceed, by its declaration or by the width of its addresses."""
+        """The maximum size in bytes, as limited by the declaration and by the address width."""
         by_width = _MAX_PAGES[self.is_64] * PAGE_SIZE
         return by_width if self.maximum is None else min(self.maximum * self.page_size, by_width)
 
@@ -120,7 +120,7 @@ class TableType:
 
     @property
     def maximum_elements(self) -> int:
-        """The size that the table can never exceed, by its declaration or by the width of its indices."""
+        """The maximum number of elements, as limited by the declaration and by the index width."""
         by_width = _MAX_ELEMENTS[self.is_64]
         return by_width if self.maximum is None else min(self.maximum, by_width)
 
@@ -212,7 +212,7 @@ def _value_types(cursor: Cursor) -> tuple[str, ...]:
     count = cursor.unsigned()
     if count > _MAX_PARAMETERS:
         raise cursor.wrong(
-            f"has a function of {count} parameters or results where {_MAX_PARAMETERS} are allowed"
+            f"has a function of {count} parameters or results, but the limit is {_MAX_PARAMETERS}"
         )
     return tuple([read_value_type(cursor) for _ in range(count)])
 
@@ -231,7 +231,7 @@ def _sub_type(cursor: Cursor) -> FuncType | None:
         case 0x5F:
             count = cursor.unsigned()
             if count > _MAX_FIELDS:
-                raise cursor.wrong(f"has a struct of {count} fields where {_MAX_FIELDS} are allowed")
+                raise cursor.wrong(f"has a struct of {count} fields, but the limit is {_MAX_FIELDS}")
             for _ in range(count):
                 _field(cursor)
         case _:

@@ -10,23 +10,26 @@ __all__ = ["HEAD", "may_be_python", "what_instead"]
 HEAD: Final = 4096
 """The number of leading bytes that are examined."""
 
-_NATIVE: Final = "compile it with a target such as wasm32-wasi"
+_NATIVE_ADVICE: Final = "compile it with a target such as wasm32-wasi"
 _MAGICS: Final = (
-    (b"\x7fELF", f"a native Linux program; {_NATIVE}"),
-    (b"\xcf\xfa\xed\xfe", f"a native macOS program; {_NATIVE}"),
-    (b"MZ", f"a native Windows program; {_NATIVE}"),
-    (b"!<arch>", "an archive of object files, as of a library; build the program that uses it"),
+    (b"\x7fELF", f"a native Linux program; {_NATIVE_ADVICE}"),
+    (b"\xcf\xfa\xed\xfe", f"a native macOS program; {_NATIVE_ADVICE}"),
+    (b"MZ", f"a native Windows program; {_NATIVE_ADVICE}"),
+    (b"!<arch>", "a static library (an archive of object files); build the program that uses it"),
     (b"\x1f\x8b", "gzip data; decompress it first"),
     (b"PK\x03\x04", "a zip archive; unpack it first"),
     (b"\xfd7zXZ", "xz data; decompress it first"),
     (b"(\xb5/\xfd", "zstd data; decompress it first"),
     (b"BC\xc0\xde", "LLVM bitcode; link it with a target such as wasm32-wasi"),
-    (b"version https://git-lfs", "a pointer of Git LFS; `git lfs pull` fetches the program itself"),
+    (b"version https://git-lfs", "a Git LFS pointer; `git lfs pull` fetches the program itself"),
 )
 _PYTHON: Final = "Python source; give it a name that ends in .py"
 _TEXT: Final = "text; give a WebAssembly program, or a Python program whose name ends in .py"
 _TEXTS: Final = (
-    (r"\A\s*<(!doctype|html|\?xml)", "a web page; it was not fetched from where it is: fetch it again"),
+    (
+        r"\A\s*<(!doctype|html|\?xml)",
+        "a web page; the download probably failed: check the URL and fetch it again",
+    ),
     (r"\A#!.*python", _PYTHON),
     (r"\A#!", "a script; give a WebAssembly program, or a Python program"),
     (r"^\s*#\s*include\s*[<\"]|^(int|void) main\s*\(", "C source; `ww build` makes a program of it"),

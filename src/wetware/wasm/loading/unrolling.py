@@ -40,9 +40,9 @@ __all__ = ["MAX_BODY_BYTES", "MIN_COPIES", "SMALL_MODULE_BYTES", "unroll"]
 MIN_COPIES: Final = 3
 """The minimum number of copies of a body. More would grow the code for little gain."""
 MAX_COPIES: Final = 8
-"""The maximum number of copies, for tiny loops, which otherwise spend a third of their time on the epoch."""
+"""The maximum number of copies of a body. Only tiny loops reach it, and they benefit the most."""
 MAX_BODY_BYTES: Final = 320
-"""The maximum size of a copied body, and of a tiny loop's copies together."""
+"""The maximum size of a loop body that is unrolled. It also bounds the copies of a tiny loop."""
 SMALL_MODULE_BYTES: Final = 2 * 1024
 """The code size up to which a module is left unchanged."""
 
@@ -96,22 +96,22 @@ def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator
                 return
             loop = around.pop()
             if loop >= 0 and start - loop - 2 <= MAX_BODY_BYTES:
-                body = _copied(data, loop + 2, start)
+                body = _body_for_copying(data, loop + 2, start)
                 if body is not None:
                     yield loop, cursor.pos, body
         elif opcode in _STRUCTURE:
             if opcode == _LOOP:  # the enclosing loops are not innermost
                 around = [-1] * len(around)
             cursor.pos += 1
-            plain = _pass_type(cursor)
+            plain = _skip_block_type(cursor)
             around.append(start if opcode == _LOOP and plain else -1)
         else:
-            reader.pass_over(cursor)
+            reader.skip_instruction(cursor)
             if opcode == _TRY_TABLE:
                 around.append(-1)
 
 
-def _pass_type(cursor: Cursor) -> bool:
+def _skip_block_type(cursor: Cursor) -> bool:
     """Skip a block type. Return True if it has neither parameters nor results."""
     first = cursor.data[cursor.pos]
     if first in {0x63, 0x64}:  # a reference, whose type follows
@@ -120,7 +120,7 @@ def _pass_type(cursor: Cursor) -> bool:
     return first == _EMPTY
 
 
-def _copied(data: Buffer, begin: int, end: int) -> bytes | None:
+def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
     """Return a loop's body rewritten for copying, or None if it cannot be copied.
 
     Branches out of the loop are adjusted for the two extra labels.
@@ -147,7 +147,7 @@ def _copied(data: Buffer, begin: int, end: int) -> bytes | None:
             count = cursor.unsigned()
             pieces += [data[start : cursor.pos], *(label() for _ in range(count + 1))]
         elif opcode in {_BLOCK, _IF}:
-            _pass_type(cursor)
+            _skip_block_type(cursor)
             depth += 1
             pieces.append(data[start : cursor.pos])
         elif opcode == _END:

@@ -23,9 +23,9 @@ class Built:
     """A built program.
 
     Attributes:
-        content: the bytes of the archive, which depend on the files and the packages alone.
-        files: the number of files in the archive.
-        wheels: the packages in the archive.
+        content: The bytes of the archive. They depend only on the files and the packages.
+        files: The number of files in the archive.
+        wheels: The packages in the archive.
     """
 
     content: bytes

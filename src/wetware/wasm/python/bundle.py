@@ -44,9 +44,9 @@ MAX_INFLATED: Final = 64 * 1024 * 1024
 """The maximum unpacked size of a compressed archive, because nodes account for a program by archive size."""
 MAX_NAME: Final = 1_000
 
-_LEFT_OUT: Final = frozenset({"__pycache__", "node_modules", "venv"})
-_LEFT_OUT_AT_THE_TOP: Final = frozenset({"build", "dist", "tests"})
-_LEFT_OUT_ENDINGS: Final = (
+_EXCLUDED_DIRS: Final = frozenset({"__pycache__", "node_modules", "venv"})
+_EXCLUDED_TOP_LEVEL_DIRS: Final = frozenset({"build", "dist", "tests"})
+_EXCLUDED_SUFFIXES: Final = (
     ".pyc",
     ".pyz",
     ".whl",
@@ -83,12 +83,12 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
     root = Path(path)
     try:
         if root.is_dir() and not (root / MAIN).is_file():
-            raise BundleError(_no_main(root))
+            raise BundleError(_missing_main_message(root))
         found = _folder(root) if root.is_dir() else {MAIN: root}
         files: dict[str, bytes] = {}
         total = 0
         for name, file in found.items():
-            files[name] = _saved(name, file.read_bytes())
+            files[name] = _normalized_content(name, file.read_bytes())
             total += len(files[name])
             _check(len(found), total)
     except OSError as error:
@@ -96,19 +96,19 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
     return files
 
 
-def _saved(name: str, content: bytes) -> bytes:
+def _normalized_content(name: str, content: bytes) -> bytes:
     """Return a file's content for the archive, converting Python source saved as UTF-16 to UTF-8."""
     if name.endswith(".py") and content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         return without_mark(content)
     return content
 
 
-def _no_main(root: Path) -> str:
+def _missing_main_message(root: Path) -> str:
     said = f"the folder {root} has no {MAIN}: "
     usual = next((name for name in _USUAL_NAMES if (root / name).is_file()), None)
     if usual is not None:
         return f"{said}rename its {usual} to {MAIN}, or give that file: {root / usual}"
-    return f"{said}put what is to be run into a file of that name"
+    return f"{said}put the program's entry point into a file of that name"
 
 
 def pack(files: Mapping[str, bytes]) -> bytes:
@@ -132,11 +132,11 @@ def pack(files: Mapping[str, bytes]) -> bytes:
 def _folder(root: Path) -> dict[str, Path]:
     found: dict[str, Path] = {}
     for directory, below, names in os.walk(root):
-        left_out = _LEFT_OUT | _LEFT_OUT_AT_THE_TOP if Path(directory) == root else _LEFT_OUT
+        left_out = _EXCLUDED_DIRS | _EXCLUDED_TOP_LEVEL_DIRS if Path(directory) == root else _EXCLUDED_DIRS
         below[:] = [name for name in below if name not in left_out and not name.startswith(".")]
         for name in names:
             path = Path(directory, name)
-            if name.startswith(".") or name.endswith(_LEFT_OUT_ENDINGS):
+            if name.startswith(".") or name.endswith(_EXCLUDED_SUFFIXES):
                 continue
             if not stat.S_ISREG(path.stat().st_mode):
                 continue
@@ -183,12 +183,14 @@ def unbundle(source: bytes) -> dict[str, bytes]:
         raise BundleError(f"the archive cannot be read: {error}; make it again") from None
     _check(len(files), sum(map(len, files.values())), max_bytes)
     if MAIN not in files:
-        raise BundleError(f"the archive has no {MAIN}, so there is nothing to begin with")
+        raise BundleError(f"the archive has no {MAIN}, so it has no entry point")
     return files
 
 
 def check_name(name: str) -> None:
-    """Raise `BundleError` for a file name that escapes its archive."""
+    """Raise `BundleError` if a file name would lead outside its archive."""
     parts = name.split("/")
     if len(name) > MAX_NAME or not all(parts) or {".", ".."} & set(parts):
-        raise BundleError(f"the archive has a file {name[:80]!r}, whose name leads out of it; make it again")
+        raise BundleError(
+            f"the archive has a file {name[:80]!r}, whose name is not a safe relative path; rebuild it"
+        )

@@ -22,27 +22,27 @@ from wetware.errors import LocalError
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.poetry import requirements_of
 
-__all__ = ["WHEELS", "Declared", "declared", "is_of_index", "script_requirements"]
+__all__ = ["WHEELS", "Declared", "declared", "is_index_requirement", "script_requirements"]
 
 WHEELS: Final = "wheels"
 
 _REQUIREMENTS: Final = "requirements.txt"
 _PROJECT: Final = "pyproject.toml"
-_FOREIGN: Final = ("Pipfile", "setup.cfg", "setup.py", "environment.yml", "requirements.in")
-_INCLUDED: Final = re.compile(r"(?:-r|--requirement)[\s=]*(.+)")
+_UNSUPPORTED_FILES: Final = ("Pipfile", "setup.cfg", "setup.py", "environment.yml", "requirements.in")
+_INCLUDE_OPTION: Final = re.compile(r"(?:-r|--requirement)[\s=]*(.+)")
 _EDITABLE: Final = re.compile(r"(-e|--editable)\b")
 # The regular expression from PEP 723, extended to allow trailing whitespace.
 _SCRIPT: Final = re.compile(
     r"^#[ \t]*///[ \t]*script[ \t]*\n(?P<content>(?:^#.*\n)*?)^#[ \t]*///[ \t]*$", re.MULTILINE
 )
-_OF_INDEX: Final = re.compile(
+_INDEX_REQUIREMENT: Final = re.compile(
     r"[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?\s*(?:\[[\w\s.,-]*\])?\s*\(?\s*"
     r"(?:(?:~=|===?|!=|<=?|>=?)\s*[\w.*+!-]+\s*,?\s*)*\)?",
     re.ASCII,
 )
 _ARCHIVE: Final = re.compile(r"\.(?:zip|whl|tar|t[gbx]z|tlz|tar\.\w+)\s*(?:\[[^\]]*\])?\s*$", re.IGNORECASE)
 """The suffixes that make pip treat a name as a file rather than a package."""
-_OPENED: Final = re.compile(r"^#[ \t]*///[ \t]*script[ \t]*$", re.MULTILINE)
+_SCRIPT_BLOCK_START: Final = re.compile(r"^#[ \t]*///[ \t]*script[ \t]*$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,11 +64,13 @@ class Declared:
     ignored: tuple[str, ...] = field(default=())
 
 
-def is_of_index(requirement: str) -> bool:
+def is_index_requirement(requirement: str) -> bool:
     """Return whether a requirement names an index package, rather than a URL, file or option."""
     named, _, marker = requirement.partition(";")
     return (
-        not _ARCHIVE.search(named) and _OF_INDEX.fullmatch(named.strip()) is not None and "\n" not in marker
+        not _ARCHIVE.search(named)
+        and _INDEX_REQUIREMENT.fullmatch(named.strip()) is not None
+        and "\n" not in marker
     )
 
 
@@ -92,13 +94,13 @@ def declared(path: Path) -> Declared:
                 _check_is_package(line, source, folder)
             return Declared(source if said else None, folder, (), wheels)
         elif (source := path / _PROJECT).is_file():
-            requirements, ignored = _of_project(toml(_text(source)))
+            requirements, ignored = _project_dependencies(toml(_text(source)))
         else:
             requirements = ()
         if path.is_dir() and not requirements:
             ignored += tuple(
                 f"{name} is not read: name packages in {_REQUIREMENTS} or {_PROJECT}"
-                for name in _FOREIGN
+                for name in _UNSUPPORTED_FILES
                 if (path / name).is_file()
             )
     except OSError as error:
@@ -122,7 +124,7 @@ def _lines(path: Path, seen: set[Path]) -> list[str]:
     found = []
     for line in _text(path).replace("\\\n", " ").splitlines():
         text = re.sub(r"(^|\s)#.*$", "", line).strip()
-        included = _INCLUDED.match(text)
+        included = _INCLUDE_OPTION.match(text)
         if included is not None:
             found += _lines(path.parent / included[1].strip(), seen)
         elif text:
@@ -148,7 +150,7 @@ def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
         )
 
 
-def _of_project(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _project_dependencies(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return a project's dependencies, and messages about its ignored groups and extras."""
     project, poetry = _table(tree, "project"), _table(_table(tree, "tool"), "poetry")
     found = _strings(project)
@@ -156,12 +158,14 @@ def _of_project(tree: dict[str, Any]) -> tuple[tuple[str, ...], tuple[str, ...]]
         found = requirements_of(poetry["dependencies"])
     ignored = []
     if "dependencies" in project.get("dynamic", ()):
-        ignored.append(f"the dependencies of {_PROJECT} are dynamic, and not read: name them in it")
+        ignored.append(
+            f"the dependencies of {_PROJECT} are dynamic, so they are ignored: list them explicitly"
+        )
     groups = [*_table(tree, "dependency-groups"), *_table(poetry, "group")]
     groups += ["dev"] if "dev-dependencies" in poetry else []
     for what, names in (("groups", groups), ("extras", [*_table(project, "optional-dependencies")])):
         if names:
-            ignored.append(f"the {what} of {_PROJECT} are not taken: {', '.join(names)}")
+            ignored.append(f"the {what} of {_PROJECT} are ignored: {', '.join(names)}")
     return found, tuple(ignored)
 
 
@@ -183,10 +187,10 @@ def script_requirements(text: str) -> tuple[str, ...]:
     """Return the requirements in a script's PEP 723 metadata. Raises `ValueError` if it is invalid."""
     found = _SCRIPT.search(text + "\n")
     if found is None:
-        if _OPENED.search(text):
-            raise ValueError("its block # /// script has no end, a line # ///")
+        if _SCRIPT_BLOCK_START.search(text):
+            raise ValueError("its '# /// script' block is not closed by a '# ///' line")
         return ()
-    if len(_OPENED.findall(text)) > 1:
-        raise ValueError("it has two blocks # /// script")
+    if len(_SCRIPT_BLOCK_START.findall(text)) > 1:
+        raise ValueError("it has more than one '# /// script' block")
     lines = (line.removeprefix("# ").removeprefix("#") for line in found["content"].splitlines())
     return _strings(toml("\n".join(lines)))

@@ -91,7 +91,11 @@ def fetch(
     data = None if links else data_package.folder()
     if data is not None:
         said: list[str] = []
-        given = ["--constraint", str(data / data_package.CONSTRAINTS), *_from([data / data_package.WHEELS])]
+        given = [
+            "--constraint",
+            str(data / data_package.CONSTRAINTS),
+            *_find_links_arguments([data / data_package.WHEELS]),
+        ]
         try:
             found = _fetch(needed, into, links, said.append, [*given, *[guest_pip.INDEX_ONLY] * index_only])
         except BundleError:  # the program needs versions other than the precompiled ones
@@ -101,7 +105,7 @@ def fetch(
             for line in said:
                 say(line)
             return found
-    more = [] if data is None else _from([data / data_package.WHEELS])
+    more = [] if data is None else _find_links_arguments([data / data_package.WHEELS])
     return _fetch(needed, into, links, say, [*more, *[guest_pip.INDEX_ONLY] * index_only])
 
 
@@ -117,7 +121,7 @@ def _fetch(
     wanted = list(needed.requirements)
     if needed.source is not None and not wanted:
         wanted = ["--requirement", str(needed.source.resolve())]
-    where = ["--no-index", *_from(links)] if links else ["--retries", _RETRIES]
+    where = ["--no-index", *_find_links_arguments(links)] if links else ["--retries", _RETRIES]
     where += more
     known: set[str] = set()
     with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
@@ -127,7 +131,7 @@ def _fetch(
         while True:
             output = PipOutput(once, WITHOUT_NATIVE_CODE - known)
             command = ["download", "-vv", "--dest", str(into), "--only-binary", ":all:", *_TARGET, *where]
-            code, said = _pip([*command, *_from([pure]), *wanted], needed.folder, output)
+            code, said = _pip([*command, *_find_links_arguments([pure]), *wanted], needed.folder, output)
             found = sorted(into.glob("*.whl"))
             taken = [(name, version) for name, version, *_ in (path.name.split("-") for path in found)]
             native = output.native(taken)
@@ -140,11 +144,11 @@ def _fetch(
                 path.unlink()
     if code and known and "HASH" in said:
         raise BundleError(
-            f"{', '.join(sorted(known))} is taken without its native code, and has another hash then: leave "
-            "out the hashes, or take a package that is pure Python"
+            f"{', '.join(sorted(known))} is used without its native code, which changes its hash: leave "
+            "out the hashes, or use a pure-Python package"
         )
     if code:
-        raise _reason(said, links, needed.folder, native)
+        raise _error_for_pip_failure(said, links, needed.folder, native)
     for line in output.downgrades(taken):
         say(line)
     return found
@@ -156,11 +160,11 @@ class _MessageFilter:
     def __init__(self, say: Callable[[str], object], own: str) -> None:
         self._say = say
         self._own = own
-        self._said: set[str] = set()
+        self._seen: set[str] = set()
 
     def __call__(self, line: str) -> None:
-        if line not in self._said and self._own not in line:
-            self._said.add(line)
+        if line not in self._seen and self._own not in line:
+            self._seen.add(line)
             self._say(line)
 
 
@@ -168,7 +172,7 @@ def _silent(_line: str) -> None:
     """Discard a message."""
 
 
-def _from(places: Sequence[Path]) -> list[str]:
+def _find_links_arguments(places: Sequence[Path]) -> list[str]:
     return [part for place in places for part in ("--find-links", str(place.resolve()))]
 
 
@@ -191,7 +195,7 @@ def _make_pure(
         return False
     with contextlib.suppress(OSError, zipfile.BadZipFile):
         without_native_code(wheel, into)
-        say(f"{name} is taken without its native code, which is there for speed")
+        say(f"{name} is used without its native code, which only makes it faster")
         return True
     return False
 
@@ -228,7 +232,7 @@ def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int
         try:
             for line in pip.stdout or ():
                 output.read(line)
-                if output.in_vain:
+                if output.is_futile:
                     pip.terminate()
                     break
         except BaseException:
@@ -243,7 +247,9 @@ def _name(requirement: str) -> str:
     return normalized(re.split(r"[^A-Za-z0-9._-]", requirement, maxsplit=1)[0])
 
 
-def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequence[str]) -> Exception:
+def _error_for_pip_failure(
+    said: str, links: Sequence[Path], folder: Path, passed_over: Sequence[str]
+) -> Exception:
     """Convert a pip failure to an error. `passed_over` lists packages whose native wheels it skipped."""
     if _UNREACHABLE.search(said):
         return BrokenError(
@@ -257,7 +263,7 @@ def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequenc
     if missing is None:
         lines = [line for line in said.splitlines() if line.startswith("ERROR: ")] or said.splitlines()
         text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_MAX_MESSAGE_LENGTH]
-        return BundleError(f"pip cannot give what the program needs: {text or 'it gave no reason'}")
+        return BundleError(f"pip cannot resolve the program's requirements: {text or 'it gave no reason'}")
     wanted = missing[1]
     name = _name(wanted)
     native = _native_wheel(name, wanted, links, folder)
@@ -266,7 +272,7 @@ def _reason(said: str, links: Sequence[Path], folder: Path, passed_over: Sequenc
     if links:
         places = ", ".join(str(link) for link in links)
         return BundleError(
-            f"{wanted} is not among the wheels of {places}, from which alone they are taken: put it there "
+            f"{wanted} is not among the wheels of {places}, and the index is not used: put it there "
             f"(pip download {wanted})"
         )
     return BundleError(

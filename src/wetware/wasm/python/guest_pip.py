@@ -63,7 +63,7 @@ def _refuse_sources(*, index_only: bool) -> None:
         if not wanted.link.is_wheel:
             raise failed(f"{wanted} is not a wheel, and making one runs its code")
         if index_only and wanted.original_link is not None:
-            raise failed(f"{wanted} is named by an address, and packages come from the index alone")
+            raise failed(f"{wanted} is given as a URL, but only packages from the index are allowed")
         return prepare(self, wanted, *more, **named)
 
     preparer.prepare_linked_requirement = prepare_wheel

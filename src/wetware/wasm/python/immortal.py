@@ -18,7 +18,7 @@ IMMORTAL: Final = 5 << 28
 """The reference count that marks an object as immortal. It is the object's first field."""
 MARK: Final = b"wetware's lasting objects\n"
 _MAX_MORTAL_REFCOUNT: Final = 1 << 24
-"""A reference count that only immortal objects reach in a snapshot."""
+"""Objects with a reference count of at least this value are already immortal."""
 
 
 def make_immortal(memory: bytearray) -> int:

@@ -61,8 +61,8 @@ class Interpreters:
         self._replaced = replaced
         self._common: asyncio.Future[Runner] | None = None
         self._quickening: asyncio.Task[None] | None = None
-        self._wanted = asyncio.Event()
-        self._sent: OrderedDict[str, Runner] = OrderedDict()
+        self._recompile_requested = asyncio.Event()
+        self._snapshot_interpreters: OrderedDict[str, Runner] = OrderedDict()
 
     @property
     def progress(self) -> float | None:
@@ -74,7 +74,7 @@ class Interpreters:
         if libraries:
             return await own_interpreter.obtain(*self._checked, libraries)
         if self._common is None:
-            self._common = _own_task(self._obtain())
+            self._common = _start_trusted_task(self._obtain())
         try:
             return await asyncio.shield(self._common)
         except asyncio.CancelledError:  # only this caller gave up; the build continues
@@ -88,15 +88,17 @@ class Interpreters:
             return found
         checked = await runner.obtain(*self._checked)
         if self._unchecked is not None:
-            self._quickening = _own_task(self._quicken(checked, *self._unchecked))
+            self._quickening = _start_trusted_task(self._recompile_unchecked(checked, *self._unchecked))
         return checked
 
-    async def _quicken(self, checked: Runner, compiler: Compiler, linkage: ComponentLinkage) -> None:
+    async def _recompile_unchecked(
+        self, checked: Runner, compiler: Compiler, linkage: ComponentLinkage
+    ) -> None:
         """Compile the standard interpreter without bounds checks, and switch to it (invariant 2)."""
-        timer = asyncio.get_running_loop().call_later(RECOMPILE_DELAY_SECONDS, self._wanted.set)
+        timer = asyncio.get_running_loop().call_later(RECOMPILE_DELAY_SECONDS, self._recompile_requested.set)
         try:
-            await self._wanted.wait()
-            async with runner.kept_sources(checked.cid) as units:
+            await self._recompile_requested.wait()
+            async with runner.cached_units(checked.cid) as units:
                 if units is None:
                     return
                 quick = await runner.compiled(compiler, linkage, checked.cid, checked.parts, units)
@@ -111,7 +113,7 @@ class Interpreters:
 
     async def quickest(self) -> None:
         """Run the deferred compilation now, and wait for it."""
-        self._wanted.set()
+        self._recompile_requested.set()
         if self._quickening is not None:
             await asyncio.shield(self._quickening)
 
@@ -119,12 +121,12 @@ class Interpreters:
         """Return the interpreter that came with a snapshot. See `make_runner` for errors."""
         from wetware.wasm.python.sent_interpreter import make_runner
 
-        known = self._sent.get(name)
+        known = self._snapshot_interpreters.get(name)
         if known is None:
-            known = self._sent[name] = await make_runner(*self._checked, component, image)
-            if len(self._sent) > MAX_SNAPSHOT_INTERPRETERS:
-                self._sent.popitem(last=False)
-        self._sent.move_to_end(name)
+            known = self._snapshot_interpreters[name] = await make_runner(*self._checked, component, image)
+            if len(self._snapshot_interpreters) > MAX_SNAPSHOT_INTERPRETERS:
+                self._snapshot_interpreters.popitem(last=False)
+        self._snapshot_interpreters.move_to_end(name)
         return known
 
     async def close(self) -> None:
@@ -136,12 +138,12 @@ class Interpreters:
         for tools in (self._checked, self._unchecked):
             if tools is not None:
                 await tools[0].close()
-        self._sent.clear()
+        self._snapshot_interpreters.clear()
         self._common = self._quickening = None
 
 
-def _own_task(making: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-    """Start a task in a clean context, so that the limits of the first requester do not apply to it."""
+def _start_trusted_task(making: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """Start a task with the node's own compile limits, even if a guest or peer made the request."""
     context = copy_context()
     context.run(from_elsewhere.set, False)
     return asyncio.get_running_loop().create_task(making, context=context)

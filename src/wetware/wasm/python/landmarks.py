@@ -29,15 +29,15 @@ _PYTHON: Final = 0x030E
 _SIGNALS: Final = 65
 _HANDLER: Final = struct.Struct("<iI")
 """An entry in the signal table: whether the signal is pending, and the address of its handler."""
-_BEHIND: Final = struct.pack("<iii", -1, 1, 0)
-"""The bytes after the table: no wakeup descriptor, warn if it is full, no signal pending."""
+_AFTER_SIGNAL_TABLE: Final = struct.pack("<iii", -1, 1, 0)
+"""The bytes that follow the signal table: no wakeup descriptor, warn when full, no signal pending."""
 _ANY_PENDING_OFFSET: Final = 8
 _SIGNALS_PENDING: Final = 1 << 1
 """The bit of `eval_breaker` that indicates a pending signal."""
-_PRINTED: Final = b"wetware's printed bytes\n"
-_PRINTED_SIZE: Final = 16384
+_OUTPUT_MARKER: Final = b"wetware's printed bytes\n"
+_OUTPUT_BUFFER_BYTES: Final = 16384
 """The size of the output buffer in bytes."""
-_PRINTED_AT: Final = 16
+_OUTPUT_MARKER_OFFSET: Final = 16
 """The offset of the marker in the buffer of `output.py`."""
 
 
@@ -47,7 +47,7 @@ class Landmarks(NamedTuple):
     Attributes:
         handlers: The address of the signal table.
         breaker: The address of the only thread's `eval_breaker`.
-        printed: The address of the output buffer, which `GatheredOutput` drains.
+        printed: The address of the output buffer, which `BufferedGuestOutput` drains.
     """
 
     handlers: int
@@ -67,8 +67,8 @@ class Landmarks(NamedTuple):
 
 def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
     """Find the addresses in an image. Return None unless it is CPython 3.14 with wetware's runner."""
-    runtime, printed = image.find(_COOKIE), image.find(_PRINTED)
-    if runtime < 0 or not _PRINTED_AT <= printed <= len(image) - _PRINTED_SIZE:
+    runtime, printed = image.find(_COOKIE), image.find(_OUTPUT_MARKER)
+    if runtime < 0 or not _OUTPUT_MARKER_OFFSET <= printed <= len(image) - _OUTPUT_BUFFER_BYTES:
         return None
     try:
         table = _OFFSETS.unpack_from(image, runtime + len(_COOKIE))
@@ -76,14 +76,14 @@ def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
             return None
         (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
         (thread,) = struct.unpack_from("<I", image, interpreter + table[_THREADS])
-        behind = image.find(_BEHIND, runtime, runtime + table[_RUNTIME_SIZE])
+        behind = image.find(_AFTER_SIGNAL_TABLE, runtime, runtime + table[_RUNTIME_SIZE])
         handlers = behind - _HANDLER.size * _SIGNALS
         if handlers < runtime or thread + table[_BREAKER] + 4 > len(image):
             return None
         came, known = zip(*_HANDLER.iter_unpack(image[handlers:behind]), strict=True)
-        (default,) = struct.unpack_from("<I", image, behind + len(_BEHIND))
+        (default,) = struct.unpack_from("<I", image, behind + len(_AFTER_SIGNAL_TABLE))
     except struct.error:
         return None
     if any(came) or known.count(default) < _SIGNALS // 3:
         return None
-    return Landmarks(handlers, thread + table[_BREAKER], printed - _PRINTED_AT)
+    return Landmarks(handlers, thread + table[_BREAKER], printed - _OUTPUT_MARKER_OFFSET)

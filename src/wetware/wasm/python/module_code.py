@@ -40,7 +40,7 @@ __all__ = ["COMPILE", "CPU_SECONDS", "ModuleCode", "ModuleCompiler", "code_key"]
 COMPILE: Final = b"from wetware.guest.runner.module_compiler import main\nmain()\n"
 """The main module of a compiler process."""
 CPU_SECONDS: Final = 60.0
-"""The maximum CPU time for one program's modules: six times that of the largest known package."""
+"""The CPU limit for compiling one program's modules. The largest known package needs a sixth."""
 MAX_BYTES: Final = 128 * 1024 * 1024
 """The maximum total size of one program's code."""
 IDLE_SECONDS: Final = 1.0
@@ -112,13 +112,13 @@ class ModuleCode:
         self.isolated: WorkerCode | None = None
         self._active = active
         self._files = files
-        self._kept: _CacheEntry | None = None
-        self._made: dict[str, bytes] = {}  # code that is not on disk yet
-        self._made_bytes = 0
-        self._refused: set[str] = set()  # modules without code, until a process has been told
+        self._cache_entry: _CacheEntry | None = None
+        self._unsaved_code: dict[str, bytes] = {}  # code that is not on disk yet
+        self._unsaved_bytes = 0
+        self._uncompiled_paths: set[str] = set()  # modules without code, until a process has been told
         self._costs: dict[str, int] = {}  # nanoseconds not yet charged to a process
         self._waiting: dict[str, dict[Waker, None]] = {}
-        self._asked = asyncio.Event()
+        self._request_event = asyncio.Event()
         self._opened = False
         self._cpu_left = CPU_SECONDS
         self._compiler: ModuleCompiler | None = None
@@ -131,8 +131,8 @@ class ModuleCode:
             return b""
         code = self._find(path)
         if code is None:
-            if path in self._refused:
-                self._refused.discard(path)
+            if path in self._uncompiled_paths:
+                self._uncompiled_paths.discard(path)
                 return b""
             # `_waiting` belongs to the event loop's thread.
             asker.call_on_loop(partial(self._request, asker, path))
@@ -141,15 +141,16 @@ class ModuleCode:
         return code
 
     def _find(self, path: str) -> bytes | None:
-        # Check `_made` first: another thread moves code from it to `_kept`, so the other order could miss it.
-        code = self._made.get(path)
-        kept = self._kept
+        # Check `_unsaved_code` first: another thread moves code from it to `_cache_entry`, so the other order
+        # could miss it.
+        code = self._unsaved_code.get(path)
+        kept = self._cache_entry
         return kept.get(path) if code is None and kept is not None else code
 
     # --- on the event loop ---
     def _request(self, waker: Waker, path: str) -> None:
         self._waiting.setdefault(path, {})[waker] = None
-        self._asked.set()
+        self._request_event.set()
         if self._work is None:
             self._active.add(self)
             self._work = asyncio.create_task(self._serve())
@@ -157,7 +158,7 @@ class ModuleCode:
     async def _serve(self) -> None:
         try:
             if self._cache is not None and not self._opened:
-                self._kept = await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)
+                self._cache_entry = await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)
             self._opened = True
             while self._waiting:
                 while self._waiting:
@@ -165,27 +166,27 @@ class ModuleCode:
                     if self._find(path) is None:
                         await self._compile(path)
                     self._answer(path)
-                if self._compiler is not None and not await self._asked_again():
+                if self._compiler is not None and not await self._wait_for_request():
                     await self._finish()
         finally:
             self._work = None
             # Also after an error or cancellation, or the process would wait forever.
             for path in list(self._waiting):
                 self._answer(path)
-            if self._compiler is None and not self._made:
+            if self._compiler is None and not self._unsaved_code:
                 self._active.discard(self)
 
-    async def _asked_again(self) -> bool:
-        self._asked.clear()
+    async def _wait_for_request(self) -> bool:
+        self._request_event.clear()
         try:
             async with asyncio.timeout(IDLE_SECONDS):
-                return await self._asked.wait()
+                return await self._request_event.wait()
         except TimeoutError:
             return False
 
     def _answer(self, path: str) -> None:
         if self._find(path) is None:
-            self._refused.add(path)
+            self._uncompiled_paths.add(path)
         for waker in self._waiting.pop(path):
             waker.wake()
 
@@ -207,12 +208,12 @@ class ModuleCode:
         self._keep(path, code)
 
     def _keep(self, path: str, code: bytes) -> None:
-        size = self._made_bytes + len(code) + (0 if self._kept is None else self._kept.size)
+        size = self._unsaved_bytes + len(code) + (0 if self._cache_entry is None else self._cache_entry.size)
         if size > MAX_BYTES:
             self._cpu_left = 0
             return
-        self._made[path] = code
-        self._made_bytes += len(code)
+        self._unsaved_code[path] = code
+        self._unsaved_bytes += len(code)
 
     async def _finish(self) -> None:
         """End the compiler process, and write its code to the cache."""
@@ -220,18 +221,20 @@ class ModuleCode:
         if compiler is not None:
             self._cpu_left -= compiler.cpu
             await compiler.close()
-        if self._cache is None or not self._made:
+        if self._cache is None or not self._unsaved_code:
             return
-        made = dict(self._made)
+        made = dict(self._unsaved_code)
         try:
-            path = await asyncio.to_thread(self._cache.store, self._key, _entry(self._kept, made))
+            path = await asyncio.to_thread(self._cache.store, self._key, _entry(self._cache_entry, made))
         except RuntimeError:  # the host program is exiting, and cannot start threads
-            self._cache.store(self._key, _entry(self._kept, made))
+            self._cache.store(self._key, _entry(self._cache_entry, made))
             return
         if path is not None and (kept := await asyncio.to_thread(self._cache.load, self._key, _CacheEntry)):
-            self._kept = kept
-            self._made = {name: code for name, code in self._made.items() if kept.get(name) is None}
-            self._made_bytes = sum(map(len, self._made.values()))
+            self._cache_entry = kept
+            self._unsaved_code = {
+                name: code for name, code in self._unsaved_code.items() if kept.get(name) is None
+            }
+            self._unsaved_bytes = sum(map(len, self._unsaved_code.values()))
 
     async def close(self) -> None:
         """End the compiler process, wake the waiting processes, and write the code to the cache."""

@@ -53,7 +53,7 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage, libraries: Mappi
     """
     base = await runner.files(compiler, linkage)
     cid = await asyncio.to_thread(_name, base, libraries)
-    kept = runner.kept_path("linked", cid)
+    kept = runner.cache_path("linked", cid)
     made = await runner.make(compiler, linkage, cid, kept, partial(_link, base, libraries))
     if kept is not None:
         await asyncio.to_thread(prune, kept.parent, kept, ".json", MAX_CACHED_INTERPRETERS)

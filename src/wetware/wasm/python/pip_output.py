@@ -36,13 +36,13 @@ class PipOutput:
         replaceable: The packages that can be used without their native code.
 
     Attributes:
-        in_vain: Whether pip's further work is futile (invariant 2).
+        is_futile: Whether pip's further work is futile (invariant 2).
     """
 
     def __init__(self, say: Callable[[str], object], replaceable: Collection[str] = ()) -> None:
         self._say = say
         self._replaceable = frozenset(replaceable)
-        self.in_vain = False
+        self.is_futile = False
         self._tried: dict[str, list[str]] = {}  # the versions of each package that pip tried
         self._native: dict[str, list[str]] = {}  # the versions that pip skipped as native
         self._pinned: set[str] = set()  # packages that are pinned to one version
@@ -56,9 +56,9 @@ class PipOutput:
             if not versions:
                 self._say(line.partition(" (from ")[0])
             elif (self._replaceable & self._native.keys()) - self._tried.keys():
-                self.in_vain = True
+                self.is_futile = True
             elif len(versions) == 1:
-                self._say(f"looking for an older {name} that can be taken")
+                self._say(f"looking for an older {name} that can be used")
             versions.append(version)
         elif (skipped := _SKIPPED.search(line)) is not None:
             self._native.setdefault(normalized(skipped[1]), []).append(unquote(skipped[2]))
@@ -92,10 +92,10 @@ class PipOutput:
             number = _RELEASE.match(version)  # a pre-release counts as its release
             order = _order(number[0]) if number else ()
             if _order(native) > max(order, _order(tried)):
-                said.append(f"{name} {version} is taken, an older version: {native} has native code")
+                said.append(f"{name} {version} is used instead of {native}, which has native code")
             elif _order(tried) > order:
                 why = f", which needs {' or '.join(missing)}, and that has native code" if missing else ""
-                said.append(f"{name} {version} is taken, an older version than {tried}{why}")
+                said.append(f"{name} {version} is used instead of {tried}{why}")
         return said
 
 
@@ -108,5 +108,5 @@ def _newest(versions: Iterable[str]) -> str:
 
 
 def _order(version: str) -> tuple[int, ...]:
-    """Return a sort key for a release number. It is empty for other versions, which so sort first."""
+    """Return a sort key for a release number. Other versions get an empty key, so they sort first."""
     return tuple(map(int, version.split("."))) if _RELEASE.fullmatch(version) else ()

@@ -24,13 +24,13 @@ def requirements_of(dependencies: Any) -> tuple[str, ...]:
     for name, spec in dependencies.items():
         if name.lower() != "python":
             for each in spec if isinstance(spec, list) else [spec]:
-                found += _one(name, {"version": each} if isinstance(each, str) else each)
+                found += _convert_dependency(name, {"version": each} if isinstance(each, str) else each)
     return tuple(found)
 
 
-def _one(name: str, spec: Any) -> list[str]:
+def _convert_dependency(name: str, spec: Any) -> list[str]:
     if not isinstance(spec, dict):
-        raise TypeError(f"[tool.poetry.dependencies] says nothing that is understood of {name}")
+        raise TypeError(f"[tool.poetry.dependencies] has an invalid entry for {name}")
     if spec.get("optional"):
         return []
     place = spec.get("url") or spec.get("path")
@@ -49,12 +49,12 @@ def _one(name: str, spec: Any) -> list[str]:
 
 def _version(name: str, text: str) -> str:
     if "|" in text:
-        raise ValueError(f"{name} = {text!r} has alternatives, which pip has no words for: choose one")
+        raise ValueError(f"{name} = {text!r} has alternatives, which pip does not support: choose one")
     text = re.sub(r"([<>=!~^]+)\s+", r"\1", text.strip())
-    return ",".join(part for each in re.split(r"[\s,]+", text) if (part := _limit(name, each)))
+    return ",".join(part for each in re.split(r"[\s,]+", text) if (part := _convert_constraint(name, each)))
 
 
-def _limit(name: str, text: str) -> str:
+def _convert_constraint(name: str, text: str) -> str:
     """Convert a constraint such as `^1.2`, `~1.2`, `1.2.*` or `1.2` to pip's syntax."""
     if text in {"", "*"}:
         return ""

@@ -62,7 +62,7 @@ class RunAlone(Protocol):
 def imports_file(names: Iterable[str]) -> bytes:
     """Encode the `IMPORTS` file. Raises `LocalError` for an invalid module name."""
     if isinstance(names, str):
-        raise LocalError(f'imports is a list: ["{names}"]')
+        raise LocalError(f'imports must be a list, such as ["{names}"]')
     found = sorted({str(name) for name in names})
     for name in found:
         if not _MODULE.fullmatch(name):
@@ -70,7 +70,7 @@ def imports_file(names: Iterable[str]) -> bytes:
                 f'{name[:80]!r} is not a module name: write it as in an import, such as "email.mime"'
             )
     if len(found) > MAX_IMPORTS:
-        raise LocalError(f"{len(found)} modules are to be imported ahead; {MAX_IMPORTS} may be")
+        raise LocalError(f"too many modules to preload: {len(found)}; the limit is {MAX_IMPORTS}")
     return "\n".join(found).encode()
 
 
@@ -79,7 +79,7 @@ def names_in(content: bytes) -> bytes:
     try:
         return imports_file(content.decode().split())
     except (LocalError, UnicodeDecodeError) as error:
-        raise BundleError(f"the archive's {IMPORTS} names what cannot be imported: {error}") from None
+        raise BundleError(f"the archive's {IMPORTS} file is invalid: {error}") from None
 
 
 class Preloading:
@@ -115,7 +115,7 @@ class Preloading:
                 except OSError as error:
                     problem = f"{error.strerror}"
             if problem:
-                _log.warning("a program imports for itself in each run: %s", problem)
+                _log.warning("cannot preload modules, so each run imports them itself: %s", problem)
                 return
             if directory is not None:
                 await asyncio.to_thread(prune, directory, kept, ".image", MAX_IMAGES)
@@ -126,17 +126,17 @@ class Preloading:
     async def _import(self, program: PythonProgram, imports: bytes, path: Path) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
         try:
-            reason, said = await self._run(_Importing(self._bytecode, program, imports, path), NAME)
+            reason, said = await self._run(_PreloaderProgram(self._bytecode, program, imports, path), NAME)
         except LimitError as error:
             return str(error)
         if "cannot be imported ahead" in said:
             raise LocalError(said.strip())
         if reason == Exited(1):
             return "its modules keep a stream or the network open"
-        return "" if reason == Exited(0) else f"once for all, it {reason}"
+        return "" if reason == Exited(0) else f"the preloading process {reason}"
 
 
-class _Importing(PythonProgram):
+class _PreloaderProgram(PythonProgram):
     """A program that preloads another program's modules, and writes its memory to a file."""
 
     __slots__ = ("_path",)

@@ -49,13 +49,13 @@ __all__ = ["RUN_SNIPPETS", "PythonProgram"]
 RUN_SNIPPETS: Final = b"from wetware.guest.snippets import main\nmain()\n"
 """The main module of the program that reads and runs snippets."""
 
-_READER: Final = os.environ.get("WW_HINTS_FOR", "python")
-"""The audience for guests' error hints (`hints.address`). `ww` sets this variable for itself."""
+_HINT_AUDIENCE: Final = os.environ.get("WW_HINTS_FOR", "python")
+"""The audience for guests' error hints (`hints.address`). The `ww` command sets this variable."""
 
 LOADS_BEFORE_SNAPSHOT: Final = 3
-"""The number of `load` calls under one name after which later processes skip `load`."""
+"""After this many `load` calls with one program name, later processes start from a snapshot."""
 MAX_COUNTED_NAMES: Final = 100
-"""The maximum number of names whose calls are counted. Beyond it, all counts are reset."""
+"""The maximum number of program names whose `load` calls are counted before the counts are reset."""
 
 _IMPORTS: Final = b".imports"
 _files = list_of(tuple_of(encoded_text, encoded_text))
@@ -67,7 +67,7 @@ _GO_ON: Final = [b"go-on"]
 
 
 @dataclass(frozen=True, slots=True)
-class _Start:
+class _StartState:
     """How a process starts: its name, its memory image, and the number of calls to skip."""
 
     name: str
@@ -78,7 +78,7 @@ class _Start:
         """Do nothing: all processes share this object."""
 
 
-def _reads_first(main: bytes) -> bool:
+def _is_snippet_runner(main: bytes) -> bool:
     declared, _, rest = main.rpartition(RUN_SNIPPETS)
     return (
         main.endswith(RUN_SNIPPETS)
@@ -128,8 +128,8 @@ class PythonProgram(InstanceProgram):
         self.gathers = True
         self.runner = runner  # keeps the linker and the component alive
         self._image = runner.parts.image
-        self._loaded: _Start | None = None
-        self._preloaded: _Start | None = None
+        self._loaded: _StartState | None = None
+        self._preloaded: _StartState | None = None
         self._loads: dict[str, int] = {}
         self._unnamed = str(cid)
         # Bytes are passed as text with one character per byte (`guest.wit`).
@@ -137,7 +137,7 @@ class PythonProgram(InstanceProgram):
         self.encoded = [(name.encode(), content) for name, content in encoded.items()]
         self.modules = None if module_code is None else module_code(encoded)
         self._source: ModuleSource | None = self.modules
-        self.reads_first = _reads_first(files.get(MAIN, b""))
+        self.reads_first = _is_snippet_runner(files.get(MAIN, b""))
         self._own_files: Node | None = None
 
     def share(self, other: PythonProgram) -> None:
@@ -160,7 +160,7 @@ class PythonProgram(InstanceProgram):
             files = ((name.decode(), packed) for name, packed in self.encoded if name != _IMPORTS)
             self._own_files = folder_of(files)
         own, name = self._own_files, self.name_of(caller)
-        sends_files = _reads_first(own.content[MAIN].unpacked())
+        sends_files = _is_snippet_runner(own.content[MAIN].unpacked())
         tree = FileTree(Space(MAX_FILE_BYTES) if sends_files else OWN, caller.take_memory)
         if len(own.content) > 1:
             tree.mount(name, own)
@@ -172,7 +172,7 @@ class PythonProgram(InstanceProgram):
         return tree
 
     def commitment(self, memory: int) -> tuple[int, int]:
-        """Return the bytes charged at spawn, which include only the part of the image that gets dirtied."""
+        """Return the bytes charged at spawn. Only the part of the image that a process modifies counts."""
         own = super().commitment(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
         return own, own  # no program makes the interpreter's tables grow
 
@@ -185,7 +185,7 @@ class PythonProgram(InstanceProgram):
         address = self._memory_of(fiber)
         return partial(self.runner.parts.landmarks.raise_signal, address, signal) if address else None
 
-    def begin_gathering(self, fiber: Guest, _instance: int, _scratch: int) -> int:
+    def start_output_buffering(self, fiber: Guest, _instance: int, _scratch: int) -> int:
         address = self._memory_of(fiber)
         return address + self.runner.parts.landmarks.printed if address else 0
 
@@ -202,7 +202,7 @@ class PythonProgram(InstanceProgram):
         elif loaded is not None and loaded.name == name:
             fiber.keep = loaded
         else:
-            fiber.keep = _Start(name, self._image, 0)
+            fiber.keep = _StartState(name, self._image, 0)
         return super().begin_instance(fiber, instance, _trap, error)
 
     def _fits(self, image: MemoryImage, fiber: Guest) -> bool:
@@ -211,11 +211,11 @@ class PythonProgram(InstanceProgram):
 
     def begin_with(self, name: str, image: MemoryImage | None) -> None:
         """Make processes with this name start from an image taken after `load`. None undoes that."""
-        self._preloaded = None if image is None else _Start(name, image, 1)
+        self._preloaded = None if image is None else _StartState(name, image, 1)
 
     def image_of(self, fiber: Guest) -> MemoryImage:
         """Return the image that a process's memory starts from."""
-        start: _Start = fiber.keep
+        start: _StartState = fiber.keep
         return start.image
 
     def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
@@ -234,7 +234,7 @@ class PythonProgram(InstanceProgram):
         if phase == 0 and not fiber.keep.skips:
             return self.begin_call(fiber, instance, error)
         if phase == 1 and isinstance(fiber.keep, Call) and not fiber.keep.returns:
-            self._keep_loaded(fiber)
+            self._snapshot_after_load(fiber)
         elif phase:
             return self.rest(fiber, instance, error) if _result_of(fiber) is None else None
         return self._begin_run(fiber, instance, error)
@@ -246,18 +246,18 @@ class PythonProgram(InstanceProgram):
             take, fiber.on_rest = fiber.on_rest, None
             take(fiber)
         fiber.results, fiber.arguments = 0, (instance, error)
-        fiber.attempt = self._go_on
+        fiber.attempt = self._resume_if_input
         return 0
 
-    def _go_on(self, fiber: Guest, instance: int, error: int) -> int | None:
-        """Call an idle process if it has input to read. Return None if it has none yet."""
+    def _resume_if_input(self, fiber: Guest, instance: int, error: int) -> int | None:
+        """Resume an idle process if it has input to read. Return None if there is no input yet."""
         if fiber.inputs[0].available(fiber) is None:
             return None
         fiber.keep = call = Call([])
         fiber.future = call.begin(fiber.context, instance, _GO_ON, error)
         return 0
 
-    def _keep_loaded(self, fiber: Guest) -> None:
+    def _snapshot_after_load(self, fiber: Guest) -> None:
         """Snapshot the memory after `load` for later processes, once this name has been loaded often."""
         name = self.name_of(fiber)
         if self._loaded is not None and self._loaded.name == name:
@@ -269,7 +269,7 @@ class PythonProgram(InstanceProgram):
                 return
             image = self.engine.memories.copy(fiber).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits
-                self._loaded = _Start(name, image, 1)
+                self._loaded = _StartState(name, image, 1)
         elif len(self._loads) > MAX_COUNTED_NAMES:
             self._loads.clear()
 
@@ -282,7 +282,9 @@ class PythonProgram(InstanceProgram):
                 _arguments([] if wasi is None else wasi.arguments, fiber, context),
                 _environment([] if wasi is None else wasi.environment, fiber, context),
                 text(
-                    _READER if fiber.inputs.get(0) is not CLOSED else f"{_READER}, no input", fiber, context
+                    _HINT_AUDIENCE if fiber.inputs.get(0) is not CLOSED else f"{_HINT_AUDIENCE}, no input",
+                    fiber,
+                    context,
                 ),
             ]
         )

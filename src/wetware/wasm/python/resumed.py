@@ -3,7 +3,7 @@
 Invariants:
 
 1. A process is captured between two calls, when its memory is its entire state, by the thread that owns it.
-   That thread only copies the dirty pages; `RestedProcess.state` does the rest.
+   That thread only copies the dirty pages; `IdleProcessCapture.state` does the rest.
 2. Besides the memory, a snapshot has the in-memory files, the monotonic clock (which is paused meanwhile),
    and the CPU time used.
 """
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi2.file_tree import FileTree, Saved
     from wetware.wasm.written_pages import HeldFile
 
-__all__ = ["RestedProcess", "ResumedProgram", "State", "files_of", "take_at_rest"]
+__all__ = ["IdleProcessCapture", "ResumedProgram", "State", "files_of", "take_at_rest"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,18 +53,18 @@ class State:
 class _Capture:
     """Captures an idle process, and passes the result to a callback."""
 
-    def __init__(self, callback: Callable[[RestedProcess | Exception], object]) -> None:
+    def __init__(self, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
         self._callback = callback
         self.prepared = False
 
     def __call__(self, fiber: Guest) -> None:
         try:
-            self._callback(RestedProcess(fiber))
+            self._callback(IdleProcessCapture(fiber))
         except Exception as error:  # noqa: BLE001 - a failed snapshot must not end the process
             self._callback(error)
 
 
-def take_at_rest(fiber: Guest, callback: Callable[[RestedProcess | Exception], object]) -> None:
+def take_at_rest(fiber: Guest, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
     """Capture a process when it becomes idle after its next `prepare-rest` (`guest/runner/guest.wit`).
 
     `callback` is called by the thread that runs the process.
@@ -82,7 +82,7 @@ def files_of(fiber: Guest) -> tuple[Sequence[Saved], int]:
     return files, time.monotonic_ns() - fiber.clock_base
 
 
-class RestedProcess:
+class IdleProcessCapture:
     """The raw capture of an idle process, from which its state is built while the process continues."""
 
     def __init__(self, fiber: Guest) -> None:

@@ -54,6 +54,8 @@ __all__ = [
     "MissingBuilderError",
     "Runner",
     "build",
+    "cache_path",
+    "cached_units",
     "cid_of",
     "compiled",
     "files",
@@ -61,8 +63,6 @@ __all__ = [
     "is_building",
     "is_kept",
     "kept",
-    "kept_path",
-    "kept_sources",
     "make",
     "obtain",
     "ready",
@@ -103,7 +103,7 @@ _ROOMS: Final = (
 _BUILDER: Final = "componentize-py"
 _SERIES: Final = "0.25"
 _MAX_MESSAGE: Final = 2_000
-_FORM: Final = "units-1 immortal-2 network-1"
+_LAYOUT_VERSION: Final = "units-1 immortal-2 network-1"
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []
 """The runners that this process is building."""
@@ -183,26 +183,29 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
     packaged = PACKAGED / f"{cid}.wasm"
     if (runner := await kept(compiler, linkage, cid, packaged)) is not None:
         return runner
-    path = packaged if packaged.is_file() else kept_path("runners", cid)
-    return await make(compiler, linkage, cid, path, partial(_built, files))
+    path = packaged if packaged.is_file() else cache_path("runners", cid)
+    return await make(compiler, linkage, cid, path, partial(_write_runner_files, files))
 
 
 async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
     """Return the runner if it needs no building or compiling, otherwise None."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
-    for path in (PACKAGED / f"{cid}.wasm", kept_path("runners", cid)):
+    for path in (PACKAGED / f"{cid}.wasm", cache_path("runners", cid)):
         if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
             return runner
     return None
 
 
 async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
-    """Return the path of the runner's component, next to its other files. See `obtain` for errors."""
+    """Return the path of the runner's component. Raises the errors of `obtain`.
+
+    The runner's other files are in the same directory.
+    """
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     packaged = PACKAGED / f"{cid}.wasm"
     if read_parts(packaged) is not None:
         return packaged
-    path = kept_path("runners", cid)
+    path = cache_path("runners", cid)
     if path is None:
         raise BrokenError("native modules need a cache on disk, which cannot be used: see `ww doctor`")
     if read_parts(path) is None:
@@ -210,7 +213,7 @@ async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
     return path
 
 
-def kept_path(folder: str, cid: Cid) -> Path | None:
+def cache_path(folder: str, cid: Cid) -> Path | None:
     """Return the path of a runner's component in the user's cache, or None if there is no cache."""
     try:
         return private_directory(cache_root() / folder) / f"{cid}.wasm"
@@ -253,7 +256,7 @@ async def make(
                     units = await write(Path(scratch, "runner.wasm"))
                 parts = read_parts(path or Path(scratch, "runner.wasm"))
             if parts is None:
-                raise BrokenError("the interpreter was removed while it was made; try again")
+                raise BrokenError("the interpreter was removed while it was being built; try again")
             return await compiled(compiler, linkage, cid, parts, units)
     finally:
         _building.remove(cid)
@@ -262,12 +265,12 @@ async def make(
 async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Path) -> Runner | None:
     """Return the runner if its parts and all its native code are cached, otherwise None."""
     parts = read_parts(path)
-    component = None if parts is None else await _kept_component(compiler, parts.code)
+    component = None if parts is None else await _cached_component(compiler, parts.code)
     if parts is None or component is None:
         return None
     modules: dict[str, Module] = {}
     for name, code in parts.modules.items():
-        module = await _kept_module(compiler, code)
+        module = await _cached_module(compiler, code)
         if module is None:
             component.close()
             for other in modules.values():
@@ -277,23 +280,23 @@ async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Pa
     return Runner(cid, linkage, component, modules, parts)
 
 
-def _packaged(code: Cid) -> Path | None:
+def _packaged_code_path(code: Cid) -> Path | None:
     """Return the installed package's file with this native code, or None."""
     data = data_package.folder()
     places = [PACKAGED, *([] if data is None else [data / data_package.CODE])]
     return next((path for place in places if (path := place / f"{code}.cwasm").is_file()), None)
 
 
-async def _kept_component(compiler: Compiler, code: Cid) -> Component | None:
-    packaged = _packaged(code)
+async def _cached_component(compiler: Compiler, code: Cid) -> Component | None:
+    packaged = _packaged_code_path(code)
     found = None if packaged is None else await compiler.load_component(packaged)
-    return found or await compiler.kept_component(code)
+    return found or await compiler.cached_component(code)
 
 
-async def _kept_module(compiler: Compiler, code: Cid) -> Module | None:
-    packaged = _packaged(code)
+async def _cached_module(compiler: Compiler, code: Cid) -> Module | None:
+    packaged = _packaged_code_path(code)
     found = None if packaged is None else await compiler.load_module(packaged)
-    return found or await compiler.kept_module(code)
+    return found or await compiler.cached_module(code)
 
 
 async def compiled(
@@ -305,11 +308,11 @@ async def compiled(
     for name, source in units.modules.items():
         code = parts.modules[name]
         info = await asyncio.to_thread(read_module, source)
-        modules[name] = await _kept_module(compiler, code) or await compiler.compile(code, source, info)
+        modules[name] = await _cached_module(compiler, code) or await compiler.compile(code, source, info)
     return Runner(cid, linkage, component, modules, parts)
 
 
-async def _built(files: Mapping[str, bytes], path: Path) -> Units:
+async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> Units:
     """Build the runner from these sources and write its files, unless they exist."""
     if read_parts(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
@@ -319,7 +322,7 @@ async def _built(files: Mapping[str, bytes], path: Path) -> Units:
 
 @contextlib.asynccontextmanager
 async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
-    """Hold the build lock, waiting for any other builder: two parallel builds take twice as long."""
+    """Hold the build lock, so that processes do not build the same runner at the same time."""
     with contextlib.ExitStack() as cleanup:
         if kept is not None:
             with contextlib.suppress(OSError):  # without a lock (a full disk, say), only time is lost
@@ -330,8 +333,8 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 
 @contextlib.asynccontextmanager
-async def kept_sources(cid: Cid) -> AsyncIterator[Units | None]:
-    """Yield a runner's units from the local cache under the build lock, or None if it is missing."""
+async def cached_units(cid: Cid) -> AsyncIterator[Units | None]:
+    """Yield a runner's cached units while holding the build lock. Yield None if it is not cached."""
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
@@ -357,7 +360,7 @@ def cid_of(files: Mapping[str, bytes]) -> Cid:
     """Return the name of the runner that the current builder would build from these files."""
     hasher = blake3()
     for part in (
-        f"{_BUILDER} {_SERIES} {PREPARATION} {_FORM}".encode(),
+        f"{_BUILDER} {_SERIES} {PREPARATION} {_LAYOUT_VERSION}".encode(),
         *(p for n, c in files.items() for p in (n.encode(), c)),
     ):
         hasher.update(len(part).to_bytes(8, "little") + part)
@@ -383,16 +386,16 @@ async def _build(files: Mapping[str, bytes]) -> bytes:
             f"which is not installed: {command}"
         )
     with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
-        await asyncio.to_thread(_lay_out, Path(scratch), files)
+        await asyncio.to_thread(_write_files, Path(scratch), files)
         output = Path(scratch, "runner.wasm")
         await _run_builder(Path(scratch), output)
         try:
             return await asyncio.to_thread(output.read_bytes)
         except OSError:
-            raise BrokenError(f"{_BUILDER} has built nothing, and gave no reason") from None
+            raise BrokenError(f"{_BUILDER} produced no output, and reported no error") from None
 
 
-def _lay_out(directory: Path, files: Mapping[str, bytes]) -> None:
+def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:
     for name, content in files.items():
         path = directory / name
         path.parent.mkdir(parents=True, exist_ok=True)

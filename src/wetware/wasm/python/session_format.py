@@ -66,7 +66,7 @@ MAX_SAVED: Final = 100_000
 _MAX_NUMBER: Final = 1 << 62
 
 PlacedPages = tuple[int, int, int, int]
-"""A run of pages: first page in the memory, page count, number of the pages file, first page in that file."""
+"""A run of pages, as (first page in memory, page count, pages file number, first page in file)."""
 
 
 class InvalidSessionError(LocalError):
@@ -122,7 +122,7 @@ def encode(description: Description) -> bytes:
 
 
 def content_of(files: Iterable[Saved]) -> bytes:
-    """Return the content of `files`."""
+    """Return the concatenated content of the regular files."""
     return b"".join(each.content for each in files if isinstance(each.content, bytes))
 
 
@@ -153,7 +153,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
             raise LocalError("a later version of wetware saved this session: resume it with that version")
         memory = _number(found["memory"], MAX_MEMORY_BYTES)
         if memory < base or memory % _WASM_PAGE:
-            raise ValueError("memory")
+            raise ValueError("the memory size is invalid")
         return Description(
             name=_text(found["name"]),
             memory=memory,
@@ -169,13 +169,13 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
 
 def _number(found: Any, maximum: int = _MAX_NUMBER) -> int:
     if type(found) is not int or not 0 <= found <= maximum:
-        raise ValueError("a number")
+        raise ValueError("a number is invalid or out of range")
     return found
 
 
 def _text(found: Any) -> str:
     if not isinstance(found, str) or len(found) > _WASM_PAGE or "\0" in found:
-        raise ValueError("a text")
+        raise ValueError("a string is invalid or too long")
     found.encode()  # raises `ValueError` for lone surrogates
     return found
 
@@ -192,7 +192,7 @@ def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPage
             or (begin + count) * PAGE > memory
             or (first + count) * PAGE > sizes[pages_file(file)]
         ):
-            raise ValueError("pages")
+            raise ValueError("a run of pages is empty, out of order or out of range")
         end = begin + count
         pages.append((begin, count, file, first))
     return pages
@@ -205,29 +205,29 @@ def _files(found: Any, content: bytes) -> list[Saved]:
     for path, inode, modified, what in found:
         names = _text(path).split("/")
         if any(name in ("", ".", "..") or len(name.encode()) > 255 for name in names):
-            raise ValueError("a path")
+            raise ValueError("a file path is invalid")
         inside: bytes | str | None = None if what is None else _text(what) if isinstance(what, str) else b""
         if isinstance(inside, bytes):
             size = _number(what, len(content) - at)
             inside, at = content[at : at + size], at + size
         files.append(Saved(path, _number(inode), _number(modified), inside))
     if at != len(content) or at > MAX_CONTENT:
-        raise ValueError("files")
-    _check_places(files)
+        raise ValueError("the total size of the files is wrong or too large")
+    _check_paths(files)
     return files
 
 
-def _check_places(files: Iterable[Saved]) -> None:
+def _check_paths(files: Iterable[Saved]) -> None:
     """Raise `ValueError` if a path is duplicated, or has a regular file as a parent."""
     kinds: dict[str, bool] = {}
     for file in files:
         if file.path in kinds:
-            raise ValueError("two files of one name")
+            raise ValueError("two files have the same path")
         kinds[file.path] = file.content is None
         above = file.path
         while above := above.rpartition("/")[0]:
             if not kinds.setdefault(above, True):
-                raise ValueError("a file in a file")
+                raise ValueError("a file's parent is not a directory")
 
 
 def _limits(found: Any) -> Limits:

@@ -46,20 +46,20 @@ PYTHON: Final = "3.14"
 """The Python version of guests."""
 
 WASI: Final = ("wasi_0_0_0_wasm32", "wasm32_wasi", "pyemscripten_2026_0_wasm32")
-"""The platform tags of wheels for the sandbox: two spellings of WASI, and the index's (PEP 783)."""
+"""The platform tags of wheels for the sandbox: two spellings of WASI, and the tag from PEP 783."""
 LIBRARIES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
 """The suffixes of native modules that can be linked."""
-_BROWSERS: Final = ".cpython-314-wasm32-emscripten.so"
-"""The suffix of native modules in index wheels, which is replaced by the first of `LIBRARIES`."""
-_NOT_FOR_PROGRAMS: Final = re.compile(r"(^|/)tests/|\.(pyi|h|hpp|pxd|pyx|a|c|cpp)$")
+_EMSCRIPTEN_SUFFIX: Final = ".cpython-314-wasm32-emscripten.so"
+"""The suffix of native modules in PEP 783 wheels. It is replaced by the first entry of `LIBRARIES`."""
+_BUILD_AND_TEST_FILES: Final = re.compile(r"(^|/)tests/|\.(pyi|h|hpp|pxd|pyx|a|c|cpp)$")
 """Files in index wheels that are only for building or testing the package. They are half of numpy."""
 
 _WASM: Final = b"\0asm"
-_MACHINE: Final = re.compile(r"\.(so|pyd|dylib|dll|a|o)(\.\d+)*$")
-_DROPPED: Final = frozenset(
+_NATIVE_SUFFIX: Final = re.compile(r"\.(so|pyd|dylib|dll|a|o)(\.\d+)*$")
+_OMITTED_METADATA_FILES: Final = frozenset(
     {"RECORD", "RECORD.jws", "RECORD.p7s", "INSTALLER", "REQUESTED", "direct_url.json"}
 )
-_BESIDE: Final = ("purelib", "platlib")
+_LIBRARY_SCHEMES: Final = ("purelib", "platlib")
 WHY: Final = (
     "programs run in a WebAssembly sandbox, which loads no code of this machine: take another version or "
     "package that is pure Python, or a wheel for WASI"
@@ -72,12 +72,12 @@ class NativeCodeError(BundleError):
 
 @dataclass(frozen=True, slots=True)
 class Wheel:
-    """A package, unpacked.
+    """An unpacked wheel.
 
     Attributes:
-        name, version: the name and the version in the wheel's file name.
-        sha256: the hash of the wheel's file, in hexadecimal.
-        files: the files for a bundle, by name.
+        name, version: The package name and version from the wheel's file name.
+        sha256: The hash of the wheel file, in hexadecimal.
+        files: The files to include in a bundle, by name.
     """
 
     name: str
@@ -96,7 +96,7 @@ def normalized(name: str) -> str:
 
 def is_native(file: str) -> bool:
     """Return whether a file name in a wheel indicates native machine code."""
-    return _MACHINE.search(file) is not None
+    return _NATIVE_SUFFIX.search(file) is not None
 
 
 def is_library(name: str, content: bytes) -> bool:
@@ -108,7 +108,7 @@ def _parts(path: Path) -> tuple[str, str, str, str, str]:
     parts = path.name.removesuffix(".whl").split("-")
     if not path.name.endswith(".whl") or len(parts) not in {5, 6}:
         raise BundleError(
-            f"{path.name} is not named as wheels are (NAME-VERSION-py3-none-any.whl); fetch it again"
+            f"{path.name} is not a valid wheel file name (NAME-VERSION-py3-none-any.whl); fetch it again"
         )
     return parts[0], parts[1], parts[-3], parts[-2], parts[-1]
 
@@ -144,11 +144,12 @@ def read_wheel(path: Path) -> Wheel:
         raise BundleError(f"{path.name} cannot be read: {error.strerror}") from None
     except Exception as error:  # noqa: BLE001 - each way of compressing has errors of its own
         raise BundleError(f"{path.name} cannot be read: {error}; fetch it again") from None
-    if any(inner.endswith(_BROWSERS) for inner in files):
+    if any(inner.endswith(_EMSCRIPTEN_SUFFIX) for inner in files):
         files = {
-            inner.removesuffix(_BROWSERS) + LIBRARIES[0] * inner.endswith(_BROWSERS): content
+            inner.removesuffix(_EMSCRIPTEN_SUFFIX)
+            + LIBRARIES[0] * inner.endswith(_EMSCRIPTEN_SUFFIX): content
             for inner, content in files.items()
-            if not _NOT_FOR_PROGRAMS.search(inner)
+            if not _BUILD_AND_TEST_FILES.search(inner)
         }
     native = (inner for inner in sorted(files) if is_native(inner) and not is_library(inner, files[inner]))
     machine = next(native, None)
@@ -172,20 +173,20 @@ def _unpack(content: bytes) -> dict[str, bytes]:
             )
         for entry in entries:
             check_name(entry.filename)
-            name = _place(entry.filename)
+            name = _name_in_bundle(entry.filename)
             if name is not None:
                 with archive.open(entry) as file:
                     files[name] = file.read(entry.file_size + 1)
     return files
 
 
-def _place(name: str) -> str | None:
+def _name_in_bundle(name: str) -> str | None:
     """Return a wheel file's name in the bundle, or None if the file is omitted."""
     top, _, rest = name.partition("/")
     if top.endswith(".data"):
         scheme, _, inner = rest.partition("/")
-        return inner if scheme in _BESIDE and inner else None
-    if top.endswith(".dist-info") and rest in _DROPPED:
+        return inner if scheme in _LIBRARY_SCHEMES and inner else None
+    if top.endswith(".dist-info") and rest in _OMITTED_METADATA_FILES:
         return None
     return None if "__pycache__/" in name or name.endswith(".pyc") else name
 

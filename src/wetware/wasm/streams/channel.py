@@ -178,7 +178,10 @@ class Writer:
         return taken
 
     def write_whole(self, waker: Waker, content: bytes) -> bool:
-        """Write all bytes, or none and return False. In that case `write` gives the reason."""
+        """Write all bytes and return True, or write nothing and return False.
+
+        After False, the caller can use `write` to find out why.
+        """
         with self._lock:
             if self._refusing or self._ended or len(self._buffer) + len(content) > CHANNEL_BUFFER:
                 return False
@@ -189,7 +192,7 @@ class Writer:
         return True
 
     def write_over(self, waker: Waker, content: bytes) -> int | None:
-        """Like `write`, but accept all bytes if there is any space. The caller must bound their number."""
+        """Like `write`, but accept all bytes if the buffer has any space. The caller must limit the size."""
         with self._lock:
             if self._refusing or self._ended:
                 raise _broken_pipe()
@@ -212,7 +215,7 @@ class Writer:
             return False
 
     def suspend(self) -> None:
-        """Do nothing: written bytes are already on their way."""
+        """Do nothing, because written bytes are delivered without a flush."""
 
     def close(self) -> None:
         """Stop writing."""
@@ -290,7 +293,7 @@ class Writer:
             self.on_end()
 
     def _take_end(self) -> bool:
-        """Return True, once, when `on_end` is due."""
+        """Return True exactly once, when `on_end` should be called."""
         with self._lock:
             over = self._ended and not (self._paused or self._buffer or self._end_delivered)
             self._end_delivered |= over
@@ -298,7 +301,7 @@ class Writer:
 
 
 class Listener:
-    """The listener on a guest's descriptor 3, from which it accepts its one connection to the host."""
+    """The listening socket on a guest's descriptor 3. The guest accepts its host connection from it."""
 
     filetype = FILETYPE_SOCKET_STREAM
     __slots__ = ("_channel",)
@@ -397,7 +400,7 @@ class Channel:
             ClosedError: The host has closed the channel.
         """
         if self._closed:
-            raise ClosedError("this channel was closed; nothing can be sent through it any more")
+            raise ClosedError("cannot send: this channel was closed")
         return self.reader.put(content)
 
     @property

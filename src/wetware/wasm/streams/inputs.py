@@ -131,7 +131,7 @@ class PipeInput:
         while view:
             with self._lock:
                 if self._sealed:
-                    raise ClosedError("this stdin was closed; nothing can be written to it any more")
+                    raise ClosedError("cannot write: this stdin was closed")
                 if self._guest_closed:
                     raise BrokenError("cannot write: the process has closed its stdin or ended")
                 room = INPUT_BUFFER - len(self._buffer)

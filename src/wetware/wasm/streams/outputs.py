@@ -130,7 +130,7 @@ class Capture:
             self._start += excess
 
     def _release_readers(self) -> None:
-        """Wake each waiting reader once, however much is written before it runs. Requires the lock."""
+        """Wake all waiting readers. Each is woken only once for a burst of writes. Requires the lock."""
         if self._readers:
             readers, self._readers = self._readers, []
             with contextlib.suppress(RuntimeError):  # the loop is closed
@@ -245,7 +245,7 @@ class PipeOutput(Capture):
 
 
 class Borrowed:
-    """A view of another process's output, which closing leaves open."""
+    """A view of another process's output. Closing the view leaves that output open."""
 
     __slots__ = ("_output", "filetype")
 

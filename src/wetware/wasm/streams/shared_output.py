@@ -145,12 +145,12 @@ class SharedOutput:
             waker.wake()
 
     async def drain(self) -> None:
-        """Wait until the queue is written, however slow the reader is, or until writing fails."""
+        """Wait until all queued bytes are written or writing fails. There is no timeout."""
         while self._watching:
             await self._drained.wait()
 
     async def close(self, grace: float) -> None:
-        """Give the queued bytes `grace` seconds to be written, and accept no more."""
+        """Stop accepting writes, after waiting up to `grace` seconds for queued bytes to be written."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(grace):
                 await self.drain()

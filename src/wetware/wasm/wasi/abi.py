@@ -133,7 +133,7 @@ SIGNATURES: Final = {
 CHANNEL: Final = 3
 REQUESTS: Final = -1
 """The key of a web application's request stream. The guest has no descriptor for it."""
-ACCEPTED: Final = 1 << 20
+ACCEPTED_CONNECTION: Final = 1 << 20
 
 # The functions that wasmtime implements natively. None of them blocks, or reaches outside the store.
 NATIVE: Final = frozenset(

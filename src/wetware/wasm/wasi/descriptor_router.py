@@ -10,7 +10,8 @@ Invariants:
 
 1. Wasmtime assigns all descriptor numbers. A host stream (stdio, the channel) also occupies its number in
    wasmtime, as an unused file, so numbers are assigned, reused and renumbered as on any other host. `$ours`
-   has a bit for each number that is a stream; numbers from `ACCEPTED` on are always streams.
+   has a bit for each number that is a stream; numbers from `ACCEPTED_CONNECTION` on are always
+   streams.
 2. A process without granted capabilities (`late`) finds its first directory on descriptor 3, as on any other
    host. Once it reads, writes or accepts there, 3 is its channel until it closes that. Directory-only
    functions always reach the directory.
@@ -39,15 +40,15 @@ ROUTED: Final = frozenset(name for name in abi.SIGNATURES if name.startswith(("f
 }
 """The functions that go through the router in a process with directories."""
 FILES: Final = ROUTED | frozenset(name for name in abi.SIGNATURES if name.startswith("path_"))
-"""The functions that reach wasmtime in such a process, through the router or directly."""
+"""The functions that wasmtime handles for a process with directories, via the router or directly."""
 
 # Directories have no flags, so a guest that sets flags on descriptor 3 is about to accept there, as Go does.
-_TALKING: Final = frozenset(
+_CHANNEL_FUNCTIONS: Final = frozenset(
     {"fd_fdstat_set_flags", "fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"}
 )
-_OF_DIRECTORIES: Final = frozenset({"fd_prestat_dir_name", "fd_prestat_get"})
+_DIRECTORY_FUNCTIONS: Final = frozenset({"fd_prestat_dir_name", "fd_prestat_get"})
 _BITS: Final = 64
-"""The number of bits in `$ours`. Only lower descriptors can be streams."""
+"""The number of bits in the `$ours` mask. Streams must have descriptors below this number."""
 _TYPES: Final = {"i": "i32", "l": "i64"}
 
 
@@ -112,7 +113,7 @@ _STREAMS: Final = f"""
       (if (result i32) (i32.lt_u (local.get $fd) (i32.const {_BITS}))
         (then (i32.wrap_i64 (i64.and (i64.const 1)
           (i64.shr_u (global.get $ours) (i64.extend_i32_u (local.get $fd))))))
-        (else (i32.ge_u (local.get $fd) (i32.const {abi.ACCEPTED})))))
+        (else (i32.ge_u (local.get $fd) (i32.const {abi.ACCEPTED_CONNECTION})))))
     (func $set_ours (param $fd i32)
       (global.set $ours (i64.or (global.get $ours)
         (i64.shl (i64.const 1) (i64.extend_i32_u (local.get $fd))))))
@@ -145,10 +146,10 @@ def _body(name: str, arguments: str, limit: int) -> str:
     if name == "fd_renumber":
         return _RENUMBER
     is_ours = "(call $is_ours (local.get 0))"
-    if name in _OF_DIRECTORIES:
+    if name in _DIRECTORY_FUNCTIONS:
         is_ours = f"(i32.and {is_ours} (i32.eqz (call $is_late (local.get 0))))"
     talk = ""
-    if name in _TALKING:
+    if name in _CHANNEL_FUNCTIONS:
         talk = f"(if (call $is_late (local.get 0)) (then (call $set_ours (i32.const {abi.CHANNEL}))))"
     return f"{talk} (if (result i32) {is_ours} (then {ours}) (else {theirs}))"
 
@@ -165,7 +166,7 @@ def _readdir(ours: str, theirs: str, arguments: str) -> str:
 
 
 LISTING_DATA: Final = 65536
-"""The address of the entries in the trampolines' memory; the length of all entries is at 0."""
+"""The address of the entries in the trampolines' memory. Their total length is stored at address 0."""
 _LISTING_PAGES: Final = (1 + (1 << 20) // 65536, 1 + WINDOW // 65536)
 """The memory's initial page count, which is enough for most directories, and its maximum."""
 

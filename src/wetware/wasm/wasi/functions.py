@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["EndOfProcess", "errno_of", "give_entries", "host_functions", "put"]
+__all__ = ["EndOfProcess", "copy_entries_to_guest", "errno_of", "host_functions", "put"]
 
 MAX_VECTORS: Final = 1024
 MAX_TRANSFER: Final = 256 * 1024
 """The maximum number of bytes per read or write. The guest's libc calls again for the rest."""
 
 CHANNEL_NAME: Final = b"ww:host"
-"""The channel's name for programs that mistake it for a directory. No real path starts with it."""
+"""The name reported to programs that mistake the channel for a preopened directory."""
 
 _ERRNO: Final = {
     host_errno.EPIPE: abi.EPIPE,
@@ -240,23 +240,25 @@ def fd_prestat_dir_name(caller: Caller, fd: int, pointer: int, length: int) -> i
 
 
 def fd_readdir(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """Return the next entries of a directory's listing. `NOT_READ` makes the router read it."""
+    """Copy the next directory entries to the guest, or return `NOT_READ` to have the router read them."""
     if _is_open(caller, fd) and (fd != abi.CHANNEL or caller.streams > abi.CHANNEL):
         return abi.ENOTSUP
     if caller.keep is None:  # no router, and so no directories
         return abi.EBADF
-    return give_entries(caller, fd, pointer, length, cookie, used) if cookie else abi.NOT_READ
+    return copy_entries_to_guest(caller, fd, pointer, length, cookie, used) if cookie else abi.NOT_READ
 
 
-def give_entries(caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
-    """Copy entries from a cached listing to the guest. Return `NOT_READ` if it lacks them."""
+def copy_entries_to_guest(
+    caller: Caller, fd: int, pointer: int, length: int, cookie: int, used: int
+) -> int | None:
+    """Copy entries from a cached listing to the guest. Return `NOT_READ` if they are not cached."""
     if pointer + length > caller.size:
         return abi.EFAULT
-    piece = caller.keep.listings.piece(fd, cookie, length)
-    if piece is None:
+    chunk = caller.keep.listings.read_chunk(fd, cookie, length)
+    if chunk is None:
         return abi.NOT_READ
-    write_memory(caller, pointer, piece)
-    write_memory(caller, used, len(piece).to_bytes(4, "little"))
+    write_memory(caller, pointer, chunk)
+    write_memory(caller, used, len(chunk).to_bytes(4, "little"))
     return abi.SUCCESS
 
 
@@ -271,11 +273,11 @@ def sock_accept(caller: Caller, fd: int, flags: int, accepted: int) -> int | Non
     channel = listener.accept()
     if channel is None:  # there is only one connection, so nothing will wake the fiber
         return abi.EAGAIN if fd in caller.nonblocking else None
-    caller.inputs[abi.ACCEPTED] = channel.reader
-    caller.outputs[abi.ACCEPTED] = channel.writer
+    caller.inputs[abi.ACCEPTED_CONNECTION] = channel.reader
+    caller.outputs[abi.ACCEPTED_CONNECTION] = channel.writer
     if flags & abi.FDFLAGS_NONBLOCK:
-        caller.nonblocking |= {abi.ACCEPTED}
-    write_memory(caller, accepted, abi.ACCEPTED.to_bytes(4, "little"))
+        caller.nonblocking |= {abi.ACCEPTED_CONNECTION}
+    write_memory(caller, accepted, abi.ACCEPTED_CONNECTION.to_bytes(4, "little"))
     return abi.SUCCESS
 
 
@@ -284,7 +286,7 @@ def sock_recv(
 ) -> int | None:
     if fd not in caller.inputs:
         caller.open_channel(fd)
-    if (problem := _not_a_connection(caller, fd)) is not None:
+    if (problem := _connection_errno(caller, fd)) is not None:
         return problem
     if flags:
         return abi.ENOTSUP
@@ -297,13 +299,13 @@ def sock_recv(
 def sock_send(caller: Caller, fd: int, vectors: int, count: int, flags: int, written: int) -> int | None:
     if fd not in caller.outputs:
         caller.open_channel(fd)
-    if (problem := _not_a_connection(caller, fd)) is not None:
+    if (problem := _connection_errno(caller, fd)) is not None:
         return problem
     return abi.ENOTSUP if flags else fd_write(caller, fd, vectors, count, written)
 
 
 def sock_shutdown(caller: Caller, fd: int, how: int) -> int | None:
-    if (problem := _not_a_connection(caller, fd)) is not None:
+    if (problem := _connection_errno(caller, fd)) is not None:
         return problem
     if not 0 < how <= abi.SDFLAGS_RD | abi.SDFLAGS_WR:
         return abi.EINVAL
@@ -314,7 +316,7 @@ def sock_shutdown(caller: Caller, fd: int, how: int) -> int | None:
     return abi.SUCCESS
 
 
-def _not_a_connection(caller: Caller, fd: int) -> int | None:
+def _connection_errno(caller: Caller, fd: int) -> int | None:
     """Return the errno for a descriptor that is not a connection, or None if it is one."""
     stream = caller.inputs.get(fd) or caller.outputs.get(fd)
     if stream is None:
@@ -324,8 +326,11 @@ def _not_a_connection(caller: Caller, fd: int) -> int | None:
     return None if stream.filetype == abi.FILETYPE_SOCKET_STREAM else abi.ENOTSOCK
 
 
-def _on_stream(answer: int) -> Attempt:
-    """Return a function that streams do not support: it gives this errno for a stream, else EBADF."""
+def _unsupported_on_streams(answer: int) -> Attempt:
+    """Return a stub for an operation that streams do not support.
+
+    The stub returns the errno `answer` for a stream, and EBADF for any other descriptor.
+    """
 
     def attempt(caller: Caller, fd: int = -1, *_arguments: int) -> int | None:
         return answer if fd in caller.inputs or fd in caller.outputs else abi.EBADF
@@ -333,7 +338,7 @@ def _on_stream(answer: int) -> Attempt:
     return attempt
 
 
-_OURS: Final[dict[str, Attempt]] = {
+_IMPLEMENTATIONS: Final[dict[str, Attempt]] = {
     "fd_close": fd_close,
     "fd_fdstat_get": fd_fdstat_get,
     "fd_fdstat_set_flags": fd_fdstat_set_flags,
@@ -348,12 +353,12 @@ _OURS: Final[dict[str, Attempt]] = {
     "proc_exit": proc_exit,
     "proc_raise": proc_raise,
     "sched_yield": sched_yield,
-    "fd_seek": _on_stream(abi.ESPIPE),
-    "fd_tell": _on_stream(abi.ESPIPE),
-    "fd_pread": _on_stream(abi.ESPIPE),
-    "fd_pwrite": _on_stream(abi.ESPIPE),
-    "fd_sync": _on_stream(abi.EINVAL),
-    "fd_datasync": _on_stream(abi.EINVAL),
+    "fd_seek": _unsupported_on_streams(abi.ESPIPE),
+    "fd_tell": _unsupported_on_streams(abi.ESPIPE),
+    "fd_pread": _unsupported_on_streams(abi.ESPIPE),
+    "fd_pwrite": _unsupported_on_streams(abi.ESPIPE),
+    "fd_sync": _unsupported_on_streams(abi.EINVAL),
+    "fd_datasync": _unsupported_on_streams(abi.EINVAL),
     "sock_accept": sock_accept,
     "sock_recv": sock_recv,
     "sock_send": sock_send,
@@ -363,14 +368,14 @@ _OURS: Final[dict[str, Attempt]] = {
 
 def host_functions(*, inline: bool = False) -> dict[str, HostFunction]:
     """Create a host function for each preview 1 function that wasmtime does not handle natively."""
-    other = _on_stream(abi.ENOTSUP)
+    other = _unsupported_on_streams(abi.ENOTSUP)
     return {
         name: HostFunction(
             abi.MODULE,
             name,
             parameters,
             returns=name != "proc_exit",
-            attempt=_OURS.get(name, other),
+            attempt=_IMPLEMENTATIONS.get(name, other),
             inline=inline,
         )
         for name, parameters in abi.SIGNATURES.items()

@@ -41,12 +41,12 @@ def entries(raw: bytes, at: int = 0) -> Iterator[tuple[int, int, int, int]]:
 
 
 class Listing:
-    """The entries of one directory, or a part of them.
+    """A cached listing of all or part of a directory.
 
     Args:
-        cookie: the cookie at which the reading began.
-        raw: the entries from that cookie on.
-        complete: whether the directory's last entry is included.
+        cookie: The cookie of the first entry.
+        raw: The encoded entries from that cookie onwards.
+        complete: Whether the directory's last entry is included.
     """
 
     __slots__ = ("_complete", "_first", "_places", "_raw")
@@ -61,10 +61,11 @@ class Listing:
     def size(self) -> int:
         return len(self._raw)
 
-    def piece(self, cookie: int, length: int) -> bytes | None:
-        """Return up to `length` bytes of entries from a cookie on. Fewer bytes mean the directory's end.
+    def read_chunk(self, cookie: int, length: int) -> bytes | None:
+        """Return up to `length` bytes of entries, starting at a cookie.
 
-        Returns None if the listing lacks some of these entries.
+        A shorter result means that the directory has no more entries. Returns None if the listing does not
+        contain all the requested entries.
         """
         at = self._places.get(cookie)
         if at is None:
@@ -72,13 +73,13 @@ class Listing:
             at = 0 if cookie == self._first else next((end for next_, end in known if next_ == cookie), None)
             if at is None:
                 return None
-        piece = self._raw[at : at + length]
-        if len(piece) < length and not self._complete:
+        chunk = self._raw[at : at + length]
+        if len(chunk) < length and not self._complete:
             return None
         self._places = {cookie: at}
-        for following, _, _, end in entries(piece):
+        for following, _, _, end in entries(chunk):
             self._places[following] = at + end
-        return piece
+        return chunk
 
 
 class Listings:
@@ -89,13 +90,13 @@ class Listings:
     def __init__(self) -> None:
         self._open: dict[int, Listing] = {}
 
-    def piece(self, descriptor: int, cookie: int, length: int) -> bytes | None:
-        """Like `Listing.piece`, but also return None if the descriptor has no listing."""
+    def read_chunk(self, descriptor: int, cookie: int, length: int) -> bytes | None:
+        """Like `Listing.read_chunk`, but also return None if the descriptor has no listing."""
         listing = self._open.get(descriptor)
-        piece = None if listing is None else listing.piece(cookie, length)
-        if piece is not None and len(piece) < length:
+        chunk = None if listing is None else listing.read_chunk(cookie, length)
+        if chunk is not None and len(chunk) < length:
             del self._open[descriptor]
-        return piece
+        return chunk
 
     def keep(self, descriptor: int, listing: Listing) -> None:
         self._open.pop(descriptor, None)

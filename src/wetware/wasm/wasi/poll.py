@@ -20,12 +20,12 @@ __all__ = ["poll_oneoff"]
 
 MAX_SUBSCRIPTIONS: Final = 1024
 WRITABLE: Final = 4096
-"""The size reported for a writable stream. It promises progress, not that many bytes."""
+"""The size that is reported for a writable stream. A write may still accept fewer bytes."""
 
 _NO_CLOCK: Final = -(1 << 80)
 """The marker for a clock without a deadline: a CPU time clock, or an unknown one."""
 
-_HEAD: Final = struct.Struct("<QB")
+_SUBSCRIPTION_HEADER: Final = struct.Struct("<QB")
 _CLOCK: Final = struct.Struct("<I4xQQH")
 _EVENT: Final = struct.Struct("<QHB5xQH6x")
 
@@ -38,7 +38,7 @@ def _parse(caller: Caller, pointer: int, count: int) -> list[_Subscription]:
     subscriptions = []
     raw = read_memory(caller, pointer, 48 * count)
     for offset in range(0, len(raw), 48):
-        userdata, tag = _HEAD.unpack_from(raw, offset)
+        userdata, tag = _SUBSCRIPTION_HEADER.unpack_from(raw, offset)
         if tag == abi.EVENTTYPE_CLOCK:
             clock, timeout, _precision, flags = _CLOCK.unpack_from(raw, offset + 16)
             if clock not in (abi.CLOCK_REALTIME, abi.CLOCK_MONOTONIC):
@@ -87,7 +87,7 @@ def _events(caller: Caller, subscriptions: list[_Subscription]) -> list[bytes]:
 
 
 def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, done: int) -> int | None:
-    """Report the subscriptions that are ready. If none is, arrange to be woken for the first."""
+    """Report the subscriptions that are ready. If none is ready, arrange a wake-up and return None."""
     if not 0 < count <= MAX_SUBSCRIPTIONS:
         return abi.EINVAL
     subscriptions = caller.waiting_for

@@ -1,4 +1,4 @@
-"""The arguments, the environment and the granted directories of a process, for wasmtime's own WASI."""
+"""Passes a process's arguments, environment and granted directories to wasmtime's WASI."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ class WasiSetup:
         self.directories = tuple(directories)
         for directory in self.directories:
             if not directory.host.is_dir():
-                raise LocalError(f"{directory.host} is gone since it was granted; grant another directory")
+                raise LocalError(f"{directory.host} no longer exists; grant another directory")
 
     def number(self, pid: int, ppid: int) -> None:
         """Replace the first two arguments by the process's pid and its parent's pid."""
@@ -128,14 +128,14 @@ class WasiSetup:
             if not opened:
                 capi.wasi_config_delete(config)
                 raise LocalError(
-                    f"{directory.host} cannot be opened; it was granted, and then moved or closed off"
+                    f"{directory.host} cannot be opened; it was moved or became inaccessible after the grant"
                 )
         capi.check(capi.context_set_wasi(context, config))
 
 
 def _text(value: str, what: str) -> bytes:
     if "\0" in value:
-        raise LocalError(f"a NUL character in the {what} {value!r}; WASI passes text that ends at one")
+        raise LocalError(f"the {what} {value!r} contains a NUL character, which WASI cannot pass")
     try:
         return value.encode()
     except UnicodeEncodeError:

@@ -32,11 +32,11 @@ def _resolution(_caller: Caller) -> int:
     return 1
 
 
-def _at(caller: Caller, instant: int) -> Deadline:
+def _subscribe_instant(caller: Caller, instant: int) -> Deadline:
     return Deadline(min(caller.clock_base + instant, FAR_FUTURE_NS))
 
 
-def _after(_caller: Caller, duration: int) -> Deadline:
+def _subscribe_duration(_caller: Caller, duration: int) -> Deadline:
     return Deadline(min(time.monotonic_ns() + duration, FAR_FUTURE_NS))
 
 
@@ -48,15 +48,15 @@ def _wall_resolution(_caller: Caller) -> tuple[int, int]:
     return 0, 1
 
 
-_moment = record(seconds=u64, nanoseconds=u32)
+_datetime_shape = record(seconds=u64, nanoseconds=u32)
 
 MONOTONIC: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "now": QuickFunction(_now, u64),
     "resolution": QuickFunction(_resolution, u64),
-    "subscribe-instant": ComponentFunction(_at, own(POLLABLE)),
-    "subscribe-duration": ComponentFunction(_after, own(POLLABLE)),
+    "subscribe-instant": ComponentFunction(_subscribe_instant, own(POLLABLE)),
+    "subscribe-duration": ComponentFunction(_subscribe_duration, own(POLLABLE)),
 }
 WALL: Final = {
-    "now": ComponentFunction(_wall, _moment),
-    "resolution": ComponentFunction(_wall_resolution, _moment),
+    "now": ComponentFunction(_wall, _datetime_shape),
+    "resolution": ComponentFunction(_wall_resolution, _datetime_shape),
 }

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "Saved", "Space", "folder_of", "time_zones"]
 
 _DEVICE: Final = 1 << 40
-"""The device number of all in-memory files, which no disk has."""
+"""The device number of all in-memory files. No real disk has this number."""
 MODIFIED: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
 
@@ -169,7 +169,7 @@ def _zones() -> Node:
     package = find_spec("tzdata")
     places = package.submodule_search_locations if package is not None else None
     roots = [*zoneinfo.TZPATH, *(f"{place}/zoneinfo" for place in places or ())]
-    top = Node(SYSTEM, _ZONES, abi.FILETYPE_DIRECTORY, {}, MODIFIED)
+    top = Node(SYSTEM, _ZONES_INODE, abi.FILETYPE_DIRECTORY, {}, MODIFIED)
     root = next((Path(root) for root in roots if Path(root, "Europe").is_dir()), None)
     if root is not None:
         with contextlib.suppress(OSError):
@@ -179,7 +179,7 @@ def _zones() -> Node:
 
 def _read_folder(path: Path, into: Node) -> None:
     for entry in sorted(path.iterdir()):
-        if entry.name in _OTHER_FORMS or entry.suffix in (".py", ".pyc"):
+        if entry.name in _DUPLICATE_ZONE_FOLDERS or entry.suffix in (".py", ".pyc"):
             continue
         inode = into.inode + len(into.content) + 1
         if entry.is_dir():
@@ -189,8 +189,8 @@ def _read_folder(path: Path, into: Node) -> None:
             into.content[entry.name] = Node(SYSTEM, inode, abi.FILETYPE_REGULAR, entry.read_bytes(), MODIFIED)
 
 
-_ZONES: Final = 1 << 41
-_OTHER_FORMS: Final = frozenset({"posix", "right", "__pycache__"})
+_ZONES_INODE: Final = 1 << 41
+_DUPLICATE_ZONE_FOLDERS: Final = frozenset({"posix", "right", "__pycache__"})
 """Folders in which systems duplicate the time zones."""
 OWN: Final = Space(writable=False)
 """The space of the files that come with programs."""
@@ -202,4 +202,4 @@ TIME_ZONES: Final = _TimeZones()
 
 def time_zones() -> Node:
     """Return a node for the folder `/usr/share/zoneinfo`."""
-    return Node(SYSTEM, _ZONES, abi.FILETYPE_DIRECTORY, TIME_ZONES, MODIFIED)
+    return Node(SYSTEM, _ZONES_INODE, abi.FILETYPE_DIRECTORY, TIME_ZONES, MODIFIED)

@@ -44,7 +44,7 @@ MAX_PATH: Final = 4096
 
 _LOCK: Final = ".lock"
 _MAX_LOCKS: Final = 1024
-_DATABASE: Final = b"SQLite format 3\0"
+_SQLITE_MAGIC: Final = b"SQLite format 3\0"
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 _OUT: Final = 0  # results, up to 64 bytes
 _PATH: Final = 4096
@@ -228,25 +228,25 @@ class FileStores:
 
 
 class FileStore:
-    """The files of one process.
+    """The open files of one process.
 
     Attributes:
-        roots: the descriptors of the granted directories, in their order.
-        refused: the number of files that the limit on descriptors has refused.
+        roots: The descriptors of the granted directories, in order.
+        refused: The number of opens that failed because of the descriptor limit.
     """
 
     __slots__ = (
-        "_agrees",
         "_at",
         "_base",
         "_context",
         "_exports",
         "_free",
         "_functions",
+        "_inodes_verified",
+        "_last_stat",
         "_locks",
         "_paths",
         "_quick",
-        "_seen",
         "_store",
         "_trap",
         "_values",
@@ -266,7 +266,7 @@ class FileStore:
         self._context = context
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
         self._quick: QuickStat | None = QuickStat(directories)
-        self._agrees = False
+        self._inodes_verified = False
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
         self._locks: set[tuple[int, str]] = set()  # SQLite's lock directories that this process holds
         self.refused = 0
@@ -274,7 +274,7 @@ class FileStore:
         self._values = ctypes.create_string_buffer(16 * 9)
         self._at = ctypes.addressof(self._values)
         self._trap = ctypes.c_size_t()
-        self._seen: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
+        self._last_stat: tuple[int, tuple[int, int | None, str | None], Stat] | None = None
         self._exports = {name: self._export(instance, name) for name in _ARGUMENTS}
         self._functions = {name: ctypes.addressof(export) + 8 for name, export in self._exports.items()}
         memory = self._export(instance, "memory")
@@ -289,7 +289,7 @@ class FileStore:
         return extern
 
     def _call(self, name: str, *arguments: int) -> None:
-        self._seen = None
+        self._last_stat = None
         values = self._values
         _ARGUMENTS[name].pack_into(values, 0, *arguments)
         trap = self._trap
@@ -342,34 +342,34 @@ class FileStore:
 
     def stat(self, descriptor: int) -> Stat:
         self._call("fd_filestat_get", descriptor, _OUT)
-        return self._found(descriptor, 0, None)
+        return self._read_stat_result(descriptor, 0, None)
 
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
         if directory in self.roots and (quick := self._quick):
             fields = quick.find(directory - _FIRST_DIRECTORY_FD, path, follow=bool(lookup))
             if fields is not None:
-                if self._agrees or self._inode_matches_engine(fields, directory, lookup, path):
+                if self._inodes_verified or self._inode_matches_engine(fields, directory, lookup, path):
                     return self._cache_stat(Stat(fields), directory, lookup if quick.followed else None, path)
                 self._quick = None
         return self._engines_stat_at(directory, lookup, path)
 
     def _inode_matches_engine(self, fields: tuple[Any, ...], directory: int, lookup: int, path: str) -> bool:
-        """Return whether the engine reports the same inode number. Checked only for the first file."""
-        self._agrees = self._engines_stat_at(directory, lookup, path).number == fields[1]
-        return self._agrees
+        """Return whether the fast path and the engine agree on a file's inode number. Checked only once."""
+        self._inodes_verified = self._engines_stat_at(directory, lookup, path).number == fields[1]
+        return self._inodes_verified
 
     def _engines_stat_at(self, directory: int, lookup: int, path: str) -> Stat:
         self._call("path_filestat_get", directory, lookup, *self._put_path(path), _OUT)
-        return self._found(directory, lookup, path)
+        return self._read_stat_result(directory, lookup, path)
 
-    def _found(self, descriptor: int, lookup: int, path: str | None) -> Stat:
+    def _read_stat_result(self, descriptor: int, lookup: int, path: str | None) -> Stat:
         return self._cache_stat(
             Stat(_STAT.unpack(ctypes.string_at(self._base + _OUT, 64))), descriptor, lookup, path
         )
 
     def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
-        """Cache a file's metadata for `identity`. `lookup` is None if following links makes no difference."""
-        self._seen = time.monotonic_ns(), (descriptor, lookup, path), found
+        """Cache a file's metadata for `identity`. `lookup` is None if the file is not a followed link."""
+        self._last_stat = time.monotonic_ns(), (descriptor, lookup, path), found
         return found
 
     def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
@@ -378,8 +378,8 @@ class FileStore:
         C's `stat` asks for these right after the other fields. That call's metadata is reused if the process
         has made no other file call since, and at most `_STAT_REUSE_NS` have passed.
         """
-        if self._seen is not None:
-            when, what, found = self._seen
+        if self._last_stat is not None:
+            when, what, found = self._last_stat
             same = what in ((descriptor, None, path), (descriptor, lookup, path))
             if same and time.monotonic_ns() - when < _STAT_REUSE_NS:
                 return found
@@ -453,13 +453,13 @@ class FileStore:
             self._locks.add((directory, path))
 
     def _is_database_lock(self, directory: int, path: str) -> bool:
-        """Return whether a new directory is an open database's lock: on WASI, SQLite creates `NAME.lock`."""
+        """Return whether a new directory is the lock of an open SQLite database, named `NAME.lock`."""
         if not path.endswith(_LOCK) or directory not in self.roots or len(self._locks) >= _MAX_LOCKS:
             return False
         for descriptor, opened in self._paths.items():
             if opened == (directory, path.removesuffix(_LOCK)):
                 with contextlib.suppress(FileError):
-                    return self.read(descriptor, len(_DATABASE), 0) in (_DATABASE, b"")
+                    return self.read(descriptor, len(_SQLITE_MAGIC), 0) in (_SQLITE_MAGIC, b"")
         return False
 
     def read_link(self, directory: int, path: str) -> str:

@@ -42,11 +42,11 @@ _ROOT: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
-_NAMELESS: Final = "tmp/.open-"
+_UNLINKED_PREFIX: Final = "tmp/.open-"
 """The path prefix in snapshots for files that are open but unlinked."""
 
 
-class _Open:
+class _OpenFile:
     """An open file or folder, with its ancestors and the rights of its descriptor."""
 
     __slots__ = ("above", "node", "reads", "writes")
@@ -71,7 +71,17 @@ class FileTree:
         places: The path of each root, and whether it is writable.
     """
 
-    __slots__ = ("_changes", "_inodes", "_next", "_open", "_reserve", "_told", "_top", "places", "roots")
+    __slots__ = (
+        "_changes",
+        "_inodes",
+        "_next",
+        "_open",
+        "_reported_versions",
+        "_reserve",
+        "_top",
+        "places",
+        "roots",
+    )
 
     def __init__(self, space: Space, reserve: Callable[[int], bool]) -> None:
         self.roots = range(_ROOT, _ROOT + 1)
@@ -80,9 +90,9 @@ class FileTree:
         self._inodes = 1
         self._next = _ROOT + 1
         self._changes = 0
-        self._told: dict[str, tuple[int, int]] = {}
+        self._reported_versions: dict[str, tuple[int, int]] = {}
         self._top = Node(space, 1, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
-        self._open = {_ROOT: _Open(self._top, [])}
+        self._open = {_ROOT: _OpenFile(self._top, [])}
 
     # --- the whole tree
     def new_folder(self, space: Space) -> Node:
@@ -112,21 +122,21 @@ class FileTree:
         self._put(path, time.time_ns(), content)
 
     def changed(self) -> dict[str, bytes]:
-        """Return the root space's files that were written since `put` or the last call, by path."""
+        """Return the files in the root space that changed since `put` or the previous call, by path."""
         if not self._changes:
             return {}
         self._changes = 0
-        before, self._told = self._told, {}
+        before, self._reported_versions = self._reported_versions, {}
         found = {}
         for path, node in self._walk("", self._top):
             if node.kind == abi.FILETYPE_REGULAR:
-                self._told[path] = state = node.inode, node.version
+                self._reported_versions[path] = state = node.inode, node.version
                 if before.get(path) != state:
                     found[path] = bytes(node.content)
         return found
 
     def saved(self) -> list[Saved]:
-        """Return the files, links and folders of writable spaces for `restore`, parents first."""
+        """Return the content of all writable spaces for `restore`, with folders before their children."""
         found: list[Saved] = []
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             top = f"{place.strip('/')}/".lstrip("/")
@@ -139,7 +149,7 @@ class FileTree:
                     found.append(Saved(path, node.inode, node.modified, content))
         nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
         return found + [
-            Saved(f"{_NAMELESS}{node.inode}", node.inode, node.modified, bytes(node.content))
+            Saved(f"{_UNLINKED_PREFIX}{node.inode}", node.inode, node.modified, bytes(node.content))
             for node in nameless.values()
             if node.kind == abi.FILETYPE_REGULAR
         ]
@@ -149,16 +159,18 @@ class FileTree:
         for each in saved:
             self._put(each.path, each.modified, each.content)
         for each in saved:  # set the times again: adding files changed those of the folders
-            node = self._found(_ROOT, each.path, 0)
+            node = self._existing_node(_ROOT, each.path, 0)
             node.inode, node.modified = each.inode, each.modified
             self._inodes = max(self._inodes, each.inode)
-        self._told = {
-            path: (node.inode, node.version) for path, node in self._walk("", self._top) if path in self._told
+        self._reported_versions = {
+            path: (node.inode, node.version)
+            for path, node in self._walk("", self._top)
+            if path in self._reported_versions
         }
 
     def space_at(self, path: str) -> Space:
         """Return the space that a path belongs to. Raises `FileError`."""
-        return self._found(_ROOT, path, 1).space
+        return self._existing_node(_ROOT, path, 1).space
 
     def path_of(self, descriptor: int) -> str:
         """Return an open file's path as `saved` names it, or "" if it is not in this tree."""
@@ -167,7 +179,7 @@ class FileTree:
         for folder in reversed(opened.above):
             name = next((name for name, node in folder.content.items() if node is below), None)
             if name is None:
-                return "" if opened.node.names else f"{_NAMELESS}{opened.node.inode}"
+                return "" if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
             names.append(name)
             below = folder
         return "/".join(reversed(names))
@@ -191,7 +203,7 @@ class FileTree:
                 raise FileError(abi.EISDIR)
             self._resize(node, len(content))
             node.content[:] = content
-            self._told["/".join((*folders, name))] = node.inode, node.version
+            self._reported_versions["/".join((*folders, name))] = node.inode, node.version
         node.modified = modified
 
     def _walk(self, place: str, folder: Node) -> Iterator[tuple[str, Node]]:
@@ -203,7 +215,7 @@ class FileTree:
                     yield from self._walk(f"{place}{name}/", node)
 
     # --- space
-    def _count(self, space: Space, content: int, entries: int = 0) -> None:
+    def _charge(self, space: Space, content: int, entries: int = 0) -> None:
         """Charge bytes of content and a number of entries to the process. Negative values release them.
 
         Raises `FileError` if the space or the process's memory is full.
@@ -218,7 +230,7 @@ class FileTree:
         _check_writable(above)
         if len(name.encode(errors="replace")) > MAX_NAME:
             raise FileError(abi.ENAMETOOLONG)
-        self._count(above.space, 0, 1)
+        self._charge(above.space, 0, 1)
         self._inodes += 1
         node = above.content[name] = Node(above.space, self._inodes, kind, content, time.time_ns())
         above.touch()
@@ -229,21 +241,21 @@ class FileTree:
         """Unlink a name. A file without other links is freed once it is closed."""
         node = above.content.pop(name)
         node.names -= 1
-        self._count(above.space, 0, -1)
-        self._forget(node)
+        self._charge(above.space, 0, -1)
+        self._free_if_unused(node)
         above.touch()
         self._changes += 1
 
-    def _forget(self, node: Node) -> None:
+    def _free_if_unused(self, node: Node) -> None:
         """Free the content of a file that is unlinked and not open."""
         if not node.names and not node.users and node.kind == abi.FILETYPE_REGULAR:
-            self._count(node.space, -len(node.content))
+            self._charge(node.space, -len(node.content))
             node.content = bytearray()
 
     def _resize(self, node: Node, size: int) -> None:
         content: bytearray = node.content
         more = size - len(content)
-        self._count(node.space, more)
+        self._charge(node.space, more)
         if more > 0:
             content.extend(bytes(more))
         else:
@@ -296,10 +308,10 @@ class FileTree:
         return above, "", node
 
     def _find_entry(self, at: int, path: str) -> tuple[list[Node], str, Node | None]:
-        """Like `_find`, but never follow a final link, or `rmdir("link/")` would remove its target."""
+        """Like `_find`, but never follow a final link. Otherwise `rmdir("link/")` would remove its target."""
         return self._find(at, path.rstrip("/"), follow=False)
 
-    def _found(self, at: int, path: str, lookup: int) -> Node:
+    def _existing_node(self, at: int, path: str, lookup: int) -> Node:
         node = self._find(at, path, follow=bool(lookup))[2]
         if node is None:
             raise FileError(abi.ENOENT)
@@ -334,7 +346,7 @@ class FileTree:
                     self._resize(node, 0)
         number = self._next
         self._next += 1
-        self._open[number] = _Open(node, above, reads=read, writes=write)
+        self._open[number] = _OpenFile(node, above, reads=read, writes=write)
         if node.space.writable:  # a read-only node is shared by processes, and never freed
             node.users += 1
         return number
@@ -344,13 +356,13 @@ class FileTree:
             node = self._open.pop(descriptor).node
             if node.space.writable:
                 node.users -= 1
-                self._forget(node)
+                self._free_if_unused(node)
 
     def stat(self, descriptor: int) -> Stat:
         return self._open[descriptor].node.stat()
 
     def stat_at(self, directory: int, lookup: int, path: str) -> Stat:
-        return self._found(directory, path, lookup).stat()
+        return self._existing_node(directory, path, lookup).stat()
 
     def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
         """Return a file's metadata, like `stat` or, with a path, `stat_at`."""
@@ -382,7 +394,7 @@ class FileTree:
         kept, end = node.content, offset + len(content)
         if offset > len(kept):
             self._resize(node, offset)
-        self._count(node.space, max(0, end - len(kept)))
+        self._charge(node.space, max(0, end - len(kept)))
         kept[offset:end] = content
         node.touch()
         self._changes += 1
@@ -416,7 +428,7 @@ class FileTree:
     def set_times_at(
         self, directory: int, lookup: int, path: str, accessed: int, modified: int, flags: int
     ) -> None:
-        self._set_times(self._found(directory, path, lookup), accessed, modified, flags)
+        self._set_times(self._existing_node(directory, path, lookup), accessed, modified, flags)
 
     def _set_times(self, node: Node, accessed: int, modified: int, flags: int) -> None:
         _check_writable(node)
@@ -428,7 +440,7 @@ class FileTree:
 
     # --- folders
     def entries(self, descriptor: int, _cookie: int) -> tuple[bytes, bool]:
-        """Return a folder's entries without mount points (`listing.py`), and True for "complete"."""
+        """Return a folder's entries (`listing.py`) except mount points. The listing is always complete."""
         folder = self._open[descriptor].node
         if not folder.is_folder:
             raise FileError(abi.ENOTDIR)
@@ -490,21 +502,21 @@ class FileTree:
         self._changes += 1
 
     def read_link(self, directory: int, path: str) -> str:
-        node = self._found(directory, path, 0)
+        node = self._existing_node(directory, path, 0)
         if node.kind != abi.FILETYPE_SYMBOLIC_LINK:
             raise FileError(abi.EINVAL)
         target: str = node.content
         return target
 
     def link(self, directory: int, lookup: int, path: str, other: int, new: str) -> None:
-        node = self._found(directory, path, lookup)
+        node = self._existing_node(directory, path, lookup)
         above, name = self._new_name(other, new)
         if node.is_folder:
             raise FileError(abi.EPERM)
         if node.space is not above[-1].space:
             raise FileError(abi.EXDEV)
         _check_writable(node)
-        self._count(node.space, 0, 1)
+        self._charge(node.space, 0, 1)
         above[-1].content[name] = node
         node.names += 1
         above[-1].touch()

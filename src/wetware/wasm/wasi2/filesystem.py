@@ -70,7 +70,7 @@ _TYPE_NAMES: Final = {
     7: "symbolic-link",
 }
 _TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
-"""The numbers of the enum `descriptor-type`, by preview 1's file types."""
+"""The `descriptor-type` enum value for each WASI preview 1 file type."""
 _ERROR_CODES: Final = (
     *("access", "would-block", "already", "bad-descriptor", "busy", "deadlock", "quota", "exist"),
     *("file-too-large", "illegal-byte-sequence", "in-progress", "interrupted", "invalid", "io"),
@@ -81,7 +81,7 @@ _ERROR_CODES: Final = (
 )
 """The error codes, in the order of the enum `error-code`."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
-_ITSELF: Final = "./."
+_REOPEN_PATH: Final = "./."
 """The special path, relative to an open file, that reopens it. Python's `os.dup` uses it."""
 _NANOSECONDS: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
@@ -91,8 +91,8 @@ class Descriptor:
     """An open file or directory.
 
     Attributes:
-        behind: for a granted directory, the descriptor of the same path in the process's own tree, if any.
-        failed: the error of a failed write through a stream, until `sync` reports it.
+        behind: For a granted directory, the descriptor of the same path in the in-memory tree, if any.
+        failed: The error of a failed stream write, which is kept until `sync` reports it.
     """
 
     __slots__ = ("_users", "behind", "failed", "files", "flags", "number")
@@ -157,13 +157,13 @@ class _FileOutput:
         self._offset = offset  # None means append
 
     def write(self, _waker: Waker, content: bytes) -> int | None:
-        return self._written(content, as_text=False)
+        return self._write_content(content, as_text=False)
 
     def write_text(self, text: bytes) -> int:
         """Like `write`, for bytes encoded as text."""
-        return self._written(text, as_text=True)
+        return self._write_content(text, as_text=True)
 
-    def _written(self, content: bytes, *, as_text: bool) -> int:
+    def _write_content(self, content: bytes, *, as_text: bool) -> int:
         files, number = self._descriptor.files, self._descriptor.number
         try:
             if self._offset is None:
@@ -244,7 +244,9 @@ def _function(
     return ComponentFunction(checked, result(ok, enumeration), takes=takes, inline=True)
 
 
-def _in_words(attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str) -> ComponentFunction:
+def _function_returning_words(
+    attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str
+) -> ComponentFunction:
     """Return a host function whose result is encoded as the words of its memory layout."""
     rest = (0,) * (count - 2)
 
@@ -268,7 +270,7 @@ def _lookup(path_flags: Any) -> int:
 def _open_at(
     _caller: Caller, at: Descriptor, path_flags: Any, path: str, open_flags: Any, wanted: Any
 ) -> Descriptor:
-    if path == _ITSELF and _get_type(_caller, at) != "directory":
+    if path == _REOPEN_PATH and _get_type(_caller, at) != "directory":
         return at.hold()
     oflags = sum(_OPEN_FLAGS[name] for name in open_flags or ())
     wanted = frozenset(wanted or ())
@@ -363,14 +365,14 @@ def _next_entry(_caller: Caller, entries: _Entries) -> tuple[str, str] | None:
 
 
 def _stat(_caller: Caller, descriptor: Descriptor) -> tuple[Any, ...]:
-    return _shown(descriptor.files.stat(descriptor.number))
+    return _stat_fields(descriptor.files.stat(descriptor.number))
 
 
 def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[Any, ...]:
-    return _shown(at.files.stat_at(at.number, _lookup(path_flags), path))
+    return _stat_fields(at.files.stat_at(at.number, _lookup(path_flags), path))
 
 
-def _shown(found: Stat) -> tuple[Any, ...]:
+def _stat_fields(found: Stat) -> tuple[Any, ...]:
     times = [divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)]
     return _TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
 
@@ -425,7 +427,7 @@ def _change(name: str) -> Callable[..., None]:
 
 
 def _check_same_store(one: Descriptor, other: Descriptor) -> None:
-    """Raise `FileError` for two different stores, where one's numbers would mean other files."""
+    """Raise `FileError` unless both descriptors belong to the same file store."""
     if one.files is not other.files:
         raise FileError(abi.EXDEV)
 
@@ -455,7 +457,7 @@ def _error_code(_caller: Caller, error: OSError) -> str | None:
 
 
 def tree_of(caller: Caller) -> FileTree | None:
-    """Return the process's in-memory tree, creating it on first use. None for most programs."""
+    """Return the process's in-memory tree, creating it on first use. Return None if it has no tree."""
     handles = caller.handles
     if handles.tree is None:
         handles.tree = caller.program.file_tree(caller)
@@ -487,30 +489,30 @@ def _rights(writable: bool) -> frozenset[str]:
     return frozenset({"read", "mutate-directory"} if writable else {"read"})
 
 
-_moment = record(seconds=u64, nanoseconds=u32)
+_datetime_shape = record(seconds=u64, nanoseconds=u32)
 _stat_record = record(
     type=enumeration,
     link_count=u64,
     size=u64,
-    data_access_timestamp=option(_moment),
-    data_modification_timestamp=option(_moment),
-    status_change_timestamp=option(_moment),
+    data_access_timestamp=option(_datetime_shape),
+    data_modification_timestamp=option(_datetime_shape),
+    status_change_timestamp=option(_datetime_shape),
 )
 _hash_record = record(lower=u64, upper=u64)
 
 PREOPENS: Final = {
     "get-directories": ComponentFunction(_directories, list_of(tuple_of(own(DESCRIPTOR), text)))
 }
-_quick: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
+_FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
     "ww-read": _function(_read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")),
     "ww-write": _function(_write_text, u64, parameters("resource", "text", "u64")),
-    "ww-stat": _in_words(_quick_stat, 13),
-    "ww-stat-at": _in_words(_quick_stat_at, 13, "u32", "string"),
-    "ww-metadata-hash": _in_words(_metadata_hash, 3),
-    "ww-metadata-hash-at": _in_words(_quick_hash_at, 3, "u32", "string"),
+    "ww-stat": _function_returning_words(_quick_stat, 13),
+    "ww-stat-at": _function_returning_words(_quick_stat_at, 13, "u32", "string"),
+    "ww-metadata-hash": _function_returning_words(_metadata_hash, 3),
+    "ww-metadata-hash-at": _function_returning_words(_quick_hash_at, 3, "u32", "string"),
 }
 TYPES: Final = {
-    **_quick,
+    **_FAST_FUNCTIONS,
     "filesystem-error-code": ComponentFunction(_error_code, option(enumeration)),
     "[method]descriptor.read-via-stream": _function(_read_via_stream, own(INPUT_STREAM)),
     "[method]descriptor.write-via-stream": _function(_write_via_stream, own(OUTPUT_STREAM)),

@@ -27,7 +27,7 @@ from wetware.wasm.wasi2.io import MAX_READ, trap
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["FLAGS", "HOST", "REFUSED", "as_bytes", "asleep", "ready_of"]
+__all__ = ["FLAGS", "HOST", "REFUSED", "as_bytes", "asleep", "ready_events"]
 
 READABLE: Final = 1
 WRITABLE: Final = 2
@@ -43,7 +43,7 @@ CLOSED: Final = -1
 FLAGS: Final = [chr(bits) for bits in range(128)]
 
 
-def _reads(caller: Caller, limit: int) -> str | None:
+def _read_channel(caller: Caller, limit: int) -> str | None:
     source = caller.inputs.get(CHANNEL)
     if source is None:
         return ""
@@ -56,10 +56,10 @@ def as_bytes(content: str) -> bytes:
     try:
         return content.encode("latin-1")
     except UnicodeEncodeError:
-        raise trap("text was written to the channel; it carries bytes, one a character") from None
+        raise trap("a character above U+00FF was written to the channel, which carries only bytes") from None
 
 
-def _writes(caller: Caller, content: str) -> int:
+def _write_channel(caller: Caller, content: str) -> int:
     output = caller.outputs.get(CHANNEL)
     if output is None:
         return CLOSED
@@ -70,14 +70,14 @@ def _writes(caller: Caller, content: str) -> int:
         return CLOSED
 
 
-def _ends(caller: Caller) -> None:
+def _close_channel(caller: Caller) -> None:
     output = caller.outputs.pop(CHANNEL, None)
     if output is not None:
         output.close()
 
 
-def ready_of(caller: Caller, interest: int) -> int:
-    """Return the bits of `interest` that are ready now. The others will wake the fiber."""
+def ready_events(caller: Caller, interest: int) -> int:
+    """Return the events in `interest` that are ready now. The fiber is woken when another becomes ready."""
     ready = 0
     for bit, descriptor in ((READABLE, CHANNEL), (STDIN, 0)):
         if interest & bit:
@@ -112,7 +112,7 @@ def asleep(caller: Caller, timeout: int | None) -> bool:
 
 
 def _wait(caller: Caller, interest: int, timeout: int | None) -> Any:
-    ready = ready_of(caller, interest)
+    ready = ready_events(caller, interest)
     return BLOCKED if not ready and asleep(caller, timeout) else ready
 
 
@@ -122,18 +122,18 @@ def _exchange(caller: Caller, content: str, interest: int, timeout: int) -> Any:
         if not (isinstance(output, Writer) and output.write_whole(caller, as_bytes(content))):
             return FLAGS[REFUSED]
         caller.run_loop_callbacks()
-    return _exchanged(caller, content, interest, timeout)
+    return _finish_exchange(caller, content, interest, timeout)
 
 
-def _exchanged(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
+def _finish_exchange(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(CHANNEL) if interest & READABLE else None
     if source is None:
-        ready = ready_of(caller, interest)
+        ready = ready_events(caller, interest)
         content = None
     else:
         content = source.read(caller, MAX_READ)
         rest = interest ^ READABLE
-        ready = ready_of(caller, rest) if rest else 0
+        ready = ready_events(caller, rest) if rest else 0
         if content is not None:
             ready |= READABLE
     if not ready and asleep(caller, None if timeout < 0 else timeout):
@@ -141,7 +141,7 @@ def _exchanged(caller: Caller, _content: str, interest: int, timeout: int) -> An
     return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
 
 
-def _prints(caller: Caller, descriptor: int, content: str) -> Any:
+def _write_output(caller: Caller, descriptor: int, content: str) -> Any:
     output = caller.outputs.get(descriptor)
     if output is None or descriptor not in (1, 2):
         return -EBADF
@@ -162,7 +162,7 @@ def _prints(caller: Caller, descriptor: int, content: str) -> Any:
     return taken
 
 
-def _inputs(caller: Caller, limit: int) -> Any:
+def _read_stdin(caller: Caller, limit: int) -> Any:
     source = caller.inputs.get(0)
     try:
         content = b"" if source is None else source.read(caller, min(limit, MAX_READ))
@@ -178,21 +178,21 @@ def _request(caller: Caller) -> Any:
     return BLOCKED if source is not None and source.available(caller) is None else ""
 
 
-def _leave(_caller: Caller, code: int) -> Any:
+def _exit_process(_caller: Caller, code: int) -> Any:
     raise EndOfProcess(Exited(code))
 
 
-def _interrupts(caller: Caller, signal: int) -> None:
+def _enable_interrupts(caller: Caller, signal: int) -> None:
     caller.interrupt = caller.program.interrupt(caller, signal)
     caller.yield_now = True  # the process is watched from its next slice on (`isolation/guest_watch.py`)
 
 
-def _code(caller: Caller, path: str) -> Any:
+def _module_bytecode(caller: Caller, path: str) -> Any:
     code = caller.program.module_code(caller, path)
     return BLOCKED if code is None else code.decode("latin-1")
 
 
-def _files(caller: Caller) -> int:
+def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
     if not handles.given:
         return 0
@@ -216,7 +216,7 @@ def _put_file(caller: Caller, path: str, content: str) -> None:
 def _changed_files(caller: Caller) -> str:
     tree = caller.handles.tree
     changed = {} if tree is None else tree.changed()
-    caller.handles.told = b"".join(changed.values())
+    caller.handles.changed_content = b"".join(changed.values())
     return json.dumps([[path, len(content)] for path, content in changed.items()])
 
 
@@ -225,13 +225,13 @@ def _print_files(caller: Caller, start: int) -> Any:
     if output is None:
         return -EBADF
     try:
-        taken = put(caller, output, caller.handles.told[start:])
+        taken = put(caller, output, caller.handles.changed_content[start:])
     except OSError as error:
         return -errno_of(error)
     return BLOCKED if taken is None else taken
 
 
-def _prepare_rest(caller: Caller) -> str:
+def _prepare_snapshot(caller: Caller) -> str:
     if caller.on_rest is not None:
         caller.on_rest.prepared = True
     found = []
@@ -269,36 +269,36 @@ def _disk_space(caller: Caller, path: str) -> str:
 
 
 def _disown(_caller: Caller) -> None:
-    """Do nothing. Calls get here only if libc's wrapper is not linked, and its handles then stay open."""
+    """Do nothing. This fallback is reached only if the libc wrappers are not linked in."""
 
 
 def _forget_directories(_caller: Caller) -> None:
-    """Do nothing. Calls get here only if they were not redirected to libc, which keeps its directories."""
+    """Do nothing. This fallback is reached only if the call was not redirected to libc."""
 
 
 HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
-    "leave": ComponentFunction(_leave),
-    "reads": ComponentFunction(_reads, option(text)),
-    "writes": ComponentFunction(_writes, s32),
-    "ends": ComponentFunction(_ends),
+    "leave": ComponentFunction(_exit_process),
+    "reads": ComponentFunction(_read_channel, option(text)),
+    "writes": ComponentFunction(_write_channel, s32),
+    "ends": ComponentFunction(_close_channel),
     "wait": ComponentFunction(_wait, u32, cut=lambda *_: 0),
     "exchange": ComponentFunction(
         *(_exchange, text),
-        again=_exchanged,
+        again=_finish_exchange,
         takes=parameters("string", "u32", "s64"),
         cut=lambda *_: FLAGS[0],
     ),
-    "prints": ComponentFunction(_prints, s32, takes=parameters("u32", "string"), inline=True),
-    "inputs": ComponentFunction(_inputs, text, takes=parameters("u32")),
+    "prints": ComponentFunction(_write_output, s32, takes=parameters("u32", "string"), inline=True),
+    "inputs": ComponentFunction(_read_stdin, text, takes=parameters("u32")),
     "request": ComponentFunction(_request, text, takes=parameters()),
-    "interrupts": ComponentFunction(_interrupts),
-    "code": ComponentFunction(_code, text),
-    "files": QuickFunction(_files, u32),
+    "interrupts": ComponentFunction(_enable_interrupts),
+    "code": ComponentFunction(_module_bytecode, text),
+    "files": QuickFunction(_file_usage_flags, u32),
     "put-file": ComponentFunction(_put_file, takes=parameters("string", "string")),
     "changed-files": ComponentFunction(_changed_files, text, takes=parameters()),
     "print-files": ComponentFunction(_print_files, s32, takes=parameters("u32")),
     "forget-directories": ComponentFunction(_forget_directories),
-    "prepare-rest": ComponentFunction(_prepare_rest, text, takes=parameters()),
+    "prepare-rest": ComponentFunction(_prepare_snapshot, text, takes=parameters()),
     "disown": ComponentFunction(_disown),
     "disk-space": ComponentFunction(_disk_space, text, takes=parameters("string")),
 }

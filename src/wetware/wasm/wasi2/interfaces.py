@@ -74,13 +74,13 @@ RESOURCES: Final[Mapping[str, int]] = {
     "tcp-socket": resources.TCP_SOCKET,
     "resolve-address-stream": resources.RESOLVE_ADDRESS_STREAM,
 }
-"""The resource types of these interfaces, by name; a component never gets a resource of another type."""
+"""The resource types of these interfaces, by name. Components cannot obtain any other type."""
 
 _VERSIONED: Final = re.compile(r"(wasi:[a-z0-9-]+/[a-z0-9-]+)@0\.2(?:\.[0-9]+)?")
 
 
 def base_name(name: str) -> str:
-    """Return the table's key for an import or export. An unsupported version's name is unchanged."""
+    """Strip a supported version from an import or export name, to get its key in `INTERFACES`."""
     match = _VERSIONED.fullmatch(name)
     return match[1] if match else name
 

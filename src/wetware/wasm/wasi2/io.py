@@ -53,7 +53,7 @@ MAX_READ: Final = 256 * 1024
 """The maximum number of bytes per read. The guest reads again for the rest."""
 WRITE_PERMIT_BYTES: Final = 64 * 1024
 """The maximum number of bytes that an output stream permits at once."""
-MAX_POLLED: Final = 1024
+MAX_POLLABLES: Final = 1024
 
 
 def trap(problem: str) -> EndOfProcess:
@@ -66,7 +66,7 @@ class Pollable(Protocol):
     """An event that a guest can wait for."""
 
     def ready(self, caller: Caller) -> bool:
-        """Return whether the event has occurred. If not, the fiber will be woken when it may have."""
+        """Return whether the event has occurred. If not, arrange for the fiber to be woken later."""
 
 
 class Deadline:
@@ -81,7 +81,7 @@ class Deadline:
         return time.monotonic_ns() >= self.at
 
 
-class _Readable:
+class _InputPollable:
     __slots__ = ("_stream",)
 
     def __init__(self, stream: InputStream) -> None:
@@ -94,7 +94,7 @@ class _Readable:
         self._stream.cut_off()
 
 
-class _Writable:
+class _OutputPollable:
     __slots__ = ("_stream",)
 
     def __init__(self, stream: OutputStream) -> None:
@@ -110,7 +110,7 @@ class _Writable:
         self._stream.cut_off()
 
 
-def _sleep_until_one(caller: Caller, pollables: list[Any]) -> None:
+def _wake_at_first_deadline(caller: Caller, pollables: list[Any]) -> None:
     deadlines = [pollable.at for pollable in pollables if type(pollable) is Deadline]
     if deadlines:
         caller.wake_at(min(deadlines))
@@ -123,17 +123,17 @@ def _ready(caller: Caller, pollable: Pollable) -> bool:
 def _block(caller: Caller, pollable: Pollable) -> Any:
     if pollable.ready(caller):
         return None
-    _sleep_until_one(caller, [pollable])
+    _wake_at_first_deadline(caller, [pollable])
     return BLOCKED
 
 
 def _poll(caller: Caller, pollables: list[Pollable]) -> Any:
-    if not 0 < len(pollables) <= MAX_POLLED:
-        raise trap(f"poll of {len(pollables)} things; 1 to {MAX_POLLED} can be waited for")
+    if not 0 < len(pollables) <= MAX_POLLABLES:
+        raise trap(f"poll was given {len(pollables)} pollables; it takes 1 to {MAX_POLLABLES}")
     ready = [index for index, pollable in enumerate(pollables) if pollable.ready(caller)]
     if ready:
         return ready
-    _sleep_until_one(caller, pollables)
+    _wake_at_first_deadline(caller, pollables)
     return BLOCKED
 
 
@@ -171,11 +171,11 @@ def _failed(error: OSError) -> tuple[bool, Any]:
 
 # --- streams ---
 class InputStream:
-    """An input stream of a component. After an error the stream is closed.
+    """A component's input stream. The stream is closed after an error.
 
     Args:
-        source: the input that the bytes come from; None for a stream that is empty from the start.
-        owned: whether the source is closed with the stream.
+        source: The input to read from; None for an empty stream.
+        owned: Whether dropping the stream closes the source.
     """
 
     __slots__ = ("_failed", "_owned", "_source")
@@ -191,7 +191,7 @@ class InputStream:
             self._source.close()
 
     def cut_off(self) -> None:
-        """End a socket's stream whose reader was interrupted while waiting. stdin stays open."""
+        """Close a socket's stream after its reader was interrupted while waiting. stdin stays open."""
         self._failed = self._failed or self._owned
 
     def read(self, caller: Caller, limit: int) -> bytes | None:
@@ -223,11 +223,11 @@ class InputStream:
 
 
 class OutputStream:
-    """An output stream of a component. After an error the stream is closed.
+    """A component's output stream. The stream is closed after an error.
 
     Args:
-        output: the output that the bytes go to; None for a closed one.
-        owned: whether the output is closed with the stream, and does not count as printed text.
+        output: The output to write to; None for a closed stream.
+        owned: Whether dropping the stream closes the output. Owned outputs are exempt from the output limit.
     """
 
     __slots__ = ("_failed", "_output", "_owned", "_pending")
@@ -244,13 +244,13 @@ class OutputStream:
             self._output.close()
 
     def cut_off(self) -> None:
-        """End a socket's stream whose writer was interrupted while waiting. stdout stays open."""
+        """Close a socket's stream after its writer was interrupted while waiting. stdout stays open."""
         self._failed = self._failed or self._owned
 
     def add(self, caller: Caller, content: bytes) -> None:
         """Accept all of `content`. Raises `OSError`, or `EndOfProcess` if it exceeds the permit."""
         if len(self._pending) + len(content) > WRITE_PERMIT_BYTES:
-            raise trap("a write of more than was permitted")
+            raise trap("the program wrote more bytes than check-write permitted")
         self._pending = self._pending + content if self._pending else content
         self.flush(caller)
 
@@ -263,7 +263,7 @@ class OutputStream:
         if self._pending or self._failed or write is None:
             return False
         if byte_count(text) > WRITE_PERMIT_BYTES:
-            raise trap("a write of more than was permitted")
+            raise trap("the program wrote more bytes than check-write permitted")
         try:
             taken = write(text)
         except OSError:
@@ -339,16 +339,16 @@ def _blocking_read_text(caller: Caller, stream: InputStream, length: int) -> Any
     return got if got is BLOCKED or not got[0] else (True, text_of(got[1]))
 
 
-def _counted(got: Any) -> Any:
+def _as_byte_count(got: Any) -> Any:
     return got if got is BLOCKED or not got[0] else (True, len(got[1]))
 
 
 def _skip(caller: Caller, stream: InputStream, length: int) -> Any:
-    return _counted(_read(caller, stream, length))
+    return _as_byte_count(_read(caller, stream, length))
 
 
 def _blocking_skip(caller: Caller, stream: InputStream, length: int) -> Any:
-    return _counted(_blocking_read(caller, stream, length))
+    return _as_byte_count(_blocking_read(caller, stream, length))
 
 
 def _check_write(caller: Caller, stream: OutputStream) -> Any:
@@ -382,7 +382,7 @@ def _write_text_and_flush(caller: Caller, stream: OutputStream, text: bytes) -> 
 
 def _write_zeroes(caller: Caller, stream: OutputStream, length: int) -> Any:
     if length > WRITE_PERMIT_BYTES:
-        raise trap("a write of more than was permitted")
+        raise trap("the program wrote more bytes than check-write permitted")
     return _write(caller, stream, bytes(length))
 
 
@@ -427,11 +427,11 @@ def _blocking_splice(caller: Caller, stream: OutputStream, source: InputStream, 
 
 
 def _readable(_caller: Caller, stream: InputStream) -> Pollable:
-    return _Readable(stream)
+    return _InputPollable(stream)
 
 
 def _writable(_caller: Caller, stream: OutputStream) -> Pollable:
-    return _Writable(stream)
+    return _OutputPollable(stream)
 
 
 _bytes_or_error = result(byte_list, _stream_error)
@@ -439,19 +439,21 @@ _text_or_error = result(encoded_text, _stream_error)
 _count_or_error = result(u64, _stream_error)
 _done_or_error = result(None, _stream_error)
 
-_reading = parameters("resource", "u64")
-_writing = parameters("resource", "text")
-_quick: Final = {  # the same functions as rewritten components call them (`component/quick_calls.py`)
-    "ww-read": ComponentFunction(_read_text, _text_or_error, takes=_reading, inline=True),
-    "ww-blocking-read": ComponentFunction(_blocking_read_text, _text_or_error, takes=_reading, inline=True),
-    "ww-write": ComponentFunction(_write_text, _done_or_error, takes=_writing, inline=True),
+_read_parameters = parameters("resource", "u64")
+_write_parameters = parameters("resource", "text")
+_FAST_FUNCTIONS: Final = {  # the variants that rewritten components call (`component/quick_calls.py`)
+    "ww-read": ComponentFunction(_read_text, _text_or_error, takes=_read_parameters, inline=True),
+    "ww-blocking-read": ComponentFunction(
+        _blocking_read_text, _text_or_error, takes=_read_parameters, inline=True
+    ),
+    "ww-write": ComponentFunction(_write_text, _done_or_error, takes=_write_parameters, inline=True),
     "ww-blocking-write-and-flush": ComponentFunction(
-        _write_text_and_flush, _done_or_error, again=_blocking_flush, takes=_writing, inline=True
+        _write_text_and_flush, _done_or_error, again=_blocking_flush, takes=_write_parameters, inline=True
     ),
 }
 
 STREAMS: Final = {
-    **_quick,
+    **_FAST_FUNCTIONS,
     "[method]input-stream.read": ComponentFunction(_read, _bytes_or_error),
     "[method]input-stream.blocking-read": ComponentFunction(_blocking_read, _bytes_or_error),
     "[method]input-stream.skip": ComponentFunction(_skip, _count_or_error),

@@ -33,10 +33,13 @@ class Network(Protocol):
     """The network that a process's sockets reach. Its methods may be called from any thread."""
 
     def lookup(self, name: str) -> list[str]:
-        """Return the addresses for `connect` to reach a name; none for an invalid name, or too many names."""
+        """Resolve a name to addresses for `connect`.
+
+        The list is empty if the name is invalid, or if too many names have been looked up.
+        """
 
     def connect(self, address: str, port: int) -> Connecting:
-        """Connect to an address, which may be one that `lookup` has given."""
+        """Start connecting to an address, which may come from `lookup`."""
 
     def stirred(self, waker: Waker) -> bool:
         """Return whether any socket has had activity since the last call.

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 __all__ = ["QuickStat", "file_number"]
 
 _OPENAT2: Final = 437
-"""The number of the system call `openat2`, the same on all `_MACHINES`."""
+"""The system call number of `openat2`, which is the same on all architectures in `_MACHINES`."""
 _MACHINES: Final = {"x86_64", "aarch64"}
 _O_PATH: Final = getattr(os, "O_PATH", 0)
 _RESOLVE_BENEATH: Final = 0x08
@@ -47,13 +47,13 @@ _MASK: Final = (1 << 64) - 1
 
 
 class QuickStat:
-    """The granted directories of one process.
+    """Looks up file metadata in the granted directories of one process.
 
     Args:
-        directories: the paths of the directories on this machine.
+        directories: The host paths of the directories.
 
     Attributes:
-        followed: whether the last file was found through a symbolic link.
+        followed: Whether the last lookup followed a symbolic link.
     """
 
     __slots__ = ("_descriptors", "_directories", "_follow", "_link", "_syscall", "followed")
@@ -90,10 +90,10 @@ class QuickStat:
         if directory >= len(self._descriptors) or "\0" in path:
             return None
         encoded = path.encode(errors="replace")
-        found = self._look(directory, encoded, self._link)
+        found = self._stat_beneath(directory, encoded, self._link)
         self.followed = follow and found is not None and stat.S_ISLNK(found.st_mode)
         if self.followed:
-            found = self._look(directory, encoded, self._follow)
+            found = self._stat_beneath(directory, encoded, self._follow)
         if found is None:
             return None
         kind = _TYPES.get(stat.S_IFMT(found.st_mode))
@@ -104,7 +104,7 @@ class QuickStat:
             *(found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns),
         )
 
-    def _look(self, directory: int, path: bytes, how: bytes) -> os.stat_result | None:
+    def _stat_beneath(self, directory: int, path: bytes, how: bytes) -> os.stat_result | None:
         opened = self._syscall(_OPENAT2, self._descriptors[directory], path, how, len(how))
         if opened < 0:
             return None

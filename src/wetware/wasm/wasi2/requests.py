@@ -11,7 +11,7 @@ from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.component.values import parameters, text
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.wasi.abi import REQUESTS
-from wetware.wasm.wasi2.guest import FLAGS, REFUSED, as_bytes, asleep, ready_of
+from wetware.wasm.wasi2.guest import FLAGS, REFUSED, as_bytes, asleep, ready_events
 from wetware.wasm.wasi2.io import MAX_READ, trap
 
 if TYPE_CHECKING:
@@ -36,15 +36,15 @@ def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
         except OSError:  # the node has stopped serving, and will end this process
             pass
         caller.run_loop_callbacks()
-    return _served(caller, content, interest, timeout)
+    return _finish_serve(caller, content, interest, timeout)
 
 
-def _served(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
+def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(REQUESTS)
     if source is None:
         raise trap("this process was not asked to serve")
     content = source.read(caller, MAX_READ) if interest & READABLE else None
-    ready = ready_of(caller, interest)
+    ready = ready_events(caller, interest)
     if content is not None:
         ready |= READABLE
     if interest & WRITABLE:
@@ -58,4 +58,4 @@ def _served(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
 
 
-SERVE: Final = ComponentFunction(_serve, text, again=_served, takes=parameters("string", "u32", "s64"))
+SERVE: Final = ComponentFunction(_serve, text, again=_finish_serve, takes=parameters("string", "u32", "s64"))

@@ -65,7 +65,7 @@ NANOSECONDS: Final = 1_000_000_000
 EPHEMERAL: Final = (49_152, 65_536)
 """The range of local ports for sockets that are bound to port 0."""
 _BROADCAST: Final = IPv4Address("255.255.255.255")
-_ANYWHERE: Final = {"ipv4": ("ipv4", (0, (0,) * 4)), "ipv6": ("ipv6", (0, 0, (0,) * 8, 0))}
+_WILDCARD_ADDRESSES: Final = {"ipv4": ("ipv4", (0, (0,) * 4)), "ipv6": ("ipv6", (0, 0, (0,) * 8, 0))}
 
 
 class _State(Enum):
@@ -179,7 +179,7 @@ def _ip_and_port(address: Any) -> tuple[IPv4Address | IPv6Address, int]:
     return IPv6Address(b"".join(number.to_bytes(2) for number in numbers)), port
 
 
-def _is_one_hosts(address: IPv4Address | IPv6Address) -> bool:
+def _is_plain_unicast(address: IPv4Address | IPv6Address) -> bool:
     """Return whether an address is a unicast address, and not an IPv4-mapped IPv6 address."""
     is_ipv4 = isinstance(address, IPv4Address)
     return not address.is_multicast and (
@@ -202,7 +202,7 @@ def _begin_bind(_caller: Caller, socket: _Socket, _network: Any, address: Any) -
     if socket.state is not _State.UNBOUND:
         return False, "invalid-state"
     ip, _port = _ip_and_port(address)
-    if address[0] != socket.family or not _is_one_hosts(ip):
+    if address[0] != socket.family or not _is_plain_unicast(ip):
         return False, "invalid-argument"
     if not (ip.is_unspecified or ip.is_loopback):
         return False, "address-not-bindable"
@@ -224,10 +224,10 @@ def _start_connect(caller: Caller, socket: _Socket, _network: Any, address: Any)
     if socket.state not in (_State.UNBOUND, _State.BOUND) or caller.network is None:
         return False, "invalid-state"
     ip, port = _ip_and_port(address)
-    if not port or address[0] != socket.family or ip.is_unspecified or not _is_one_hosts(ip):
+    if not port or address[0] != socket.family or ip.is_unspecified or not _is_plain_unicast(ip):
         return False, "invalid-argument"
     if socket.local is None:
-        socket.bind(_ANYWHERE[socket.family])
+        socket.bind(_WILDCARD_ADDRESSES[socket.family])
     socket.address = address
     socket.connecting = caller.network.connect(str(ip), port)
     socket.state = _State.CONNECTING
@@ -287,11 +287,11 @@ def _family(_caller: Caller, socket: _Socket) -> str:
     return socket.family
 
 
-def _keeps_alive(_caller: Caller, socket: _Socket) -> Any:
+def _get_keep_alive(_caller: Caller, socket: _Socket) -> Any:
     return True, socket.keep_alive
 
 
-def _keep_alive(_caller: Caller, socket: _Socket, on: bool) -> Any:
+def _set_keep_alive(_caller: Caller, socket: _Socket, on: bool) -> Any:
     socket.keep_alive = on
     return True, None
 
@@ -304,22 +304,22 @@ def _next_address(_caller: Caller, addresses: _Addresses) -> Any:
     return True, addresses.next()
 
 
-def _noted(_caller: Caller, _socket: _Socket, value: int) -> Any:
-    """Accept and ignore an option, because the host owns the connection. 0 is invalid for all of these."""
+def _ignore_option(_caller: Caller, _socket: _Socket, value: int) -> Any:
+    """Accept and ignore a socket option, because the host owns the connection. A value of 0 is invalid."""
     return (True, None) if value else (False, "invalid-argument")
 
 
 def _backlog(caller: Caller, socket: _Socket, value: int) -> Any:
     if socket.state in (_State.CONNECTING, _State.CONNECTED):
         return False, "invalid-state"
-    return _noted(caller, socket, value)
+    return _ignore_option(caller, socket, value)
 
 
 def _always(value: Any) -> Any:
     return lambda _caller, _socket: (True, value)
 
 
-_no_or_yes = result(boolean, enumeration)
+_bool_or_error = result(boolean, enumeration)
 _done = result(None, enumeration)
 _size = result(u64, enumeration)
 _count = result(u32, enumeration)
@@ -361,19 +361,19 @@ TCP: Final = {
         "address-family": ComponentFunction(_family, enumeration),
         "shutdown": ComponentFunction(_shutdown, _done),
         "subscribe": ComponentFunction(_subscribe, own(POLLABLE)),
-        "keep-alive-enabled": ComponentFunction(_keeps_alive, _no_or_yes),
-        "set-keep-alive-enabled": ComponentFunction(_keep_alive, _done),
+        "keep-alive-enabled": ComponentFunction(_get_keep_alive, _bool_or_error),
+        "set-keep-alive-enabled": ComponentFunction(_set_keep_alive, _done),
         "keep-alive-idle-time": ComponentFunction(_always(7200 * NANOSECONDS), _size),
-        "set-keep-alive-idle-time": ComponentFunction(_noted, _done),
+        "set-keep-alive-idle-time": ComponentFunction(_ignore_option, _done),
         "keep-alive-interval": ComponentFunction(_always(75 * NANOSECONDS), _size),
-        "set-keep-alive-interval": ComponentFunction(_noted, _done),
+        "set-keep-alive-interval": ComponentFunction(_ignore_option, _done),
         "keep-alive-count": ComponentFunction(_always(9), _count),
-        "set-keep-alive-count": ComponentFunction(_noted, _done),
+        "set-keep-alive-count": ComponentFunction(_ignore_option, _done),
         "hop-limit": ComponentFunction(_always(64), _short),
-        "set-hop-limit": ComponentFunction(_noted, _done),
+        "set-hop-limit": ComponentFunction(_ignore_option, _done),
         "receive-buffer-size": ComponentFunction(_always(BUFFER), _size),
-        "set-receive-buffer-size": ComponentFunction(_noted, _done),
+        "set-receive-buffer-size": ComponentFunction(_ignore_option, _done),
         "send-buffer-size": ComponentFunction(_always(BUFFER), _size),
-        "set-send-buffer-size": ComponentFunction(_noted, _done),
+        "set-send-buffer-size": ComponentFunction(_ignore_option, _done),
     }.items()
 }

@@ -6,22 +6,22 @@ from io import UnsupportedOperation  # an OSError, like the error for corrupt da
 
 __all__ = ["BZ2Compressor", "BZ2Decompressor"]
 
-_MISSING = "a guest has no bzip2: use gzip or zlib, or do this outside of it"
+_UNSUPPORTED_MESSAGE = "a guest has no bzip2: use gzip or zlib, or do this outside of it"
 
 
 class BZ2Compressor:
-    """Fails on creation, before anything is written."""
+    """A compressor stub that fails on creation, before anything is written."""
 
     def __init__(self, _compresslevel: int = 9) -> None:
-        raise UnsupportedOperation(_MISSING)
+        raise UnsupportedOperation(_UNSUPPORTED_MESSAGE)
 
 
 class BZ2Decompressor:
-    """Fails when it first receives data."""
+    """A decompressor stub that fails when it first receives data."""
 
     eof = False
     needs_input = True
     unused_data = b""
 
     def decompress(self, _data: bytes, _max_length: int = -1) -> bytes:
-        raise UnsupportedOperation(_MISSING)
+        raise UnsupportedOperation(_UNSUPPORTED_MESSAGE)

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 __version__ = "1.1.0"
 
-_MISSING = "a guest loads no native code and has no C memory: use pure Python"
+_UNSUPPORTED_MESSAGE = "a guest loads no native code and has no C memory: use pure Python"
 _POINTERS = "OzZPX"
 _SIZES = {"u": 4, "g": 16, "c": 1, "v": 2, **dict.fromkeys(_POINTERS, struct.calcsize("P"))}
 _INTEGERS = "bBhHiIlLqQ"
@@ -24,7 +24,7 @@ _memmove_addr = _memset_addr = _string_at_addr = _cast_addr = _wstring_at_addr =
 
 
 class ArgumentError(Exception):
-    """The error of `ctypes` for wrong arguments."""
+    """The error that `ctypes` raises for invalid arguments."""
 
 
 class CField:
@@ -32,7 +32,7 @@ class CField:
 
 
 def _refuse(*_arguments: Any, **_options: Any) -> Any:
-    raise UnsupportedOperation(_MISSING)
+    raise UnsupportedOperation(_UNSUPPORTED_MESSAGE)
 
 
 class _Type(type):
@@ -147,7 +147,7 @@ alignment = sizeof
 def dlopen(name: str | None, _mode: int = 0) -> int:
     """Return a handle for the program itself. Loading any library fails."""
     if name is not None:
-        raise UnsupportedOperation(f"{name} cannot be loaded: {_MISSING}")
+        raise UnsupportedOperation(f"{name} cannot be loaded: {_UNSUPPORTED_MESSAGE}")
     return 0
 
 

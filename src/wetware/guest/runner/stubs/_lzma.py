@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-_MISSING = "a guest has no xz (LZMA): use gzip or zlib, or do this outside of it"
+_UNSUPPORTED_MESSAGE = "a guest has no xz (LZMA): use gzip or zlib, or do this outside of it"
 
 FORMAT_AUTO, FORMAT_XZ, FORMAT_ALONE, FORMAT_RAW = range(4)
 CHECK_NONE, CHECK_CRC32, CHECK_CRC64, CHECK_SHA256, CHECK_ID_MAX, CHECK_UNKNOWN = 0, 1, 4, 10, 15, 16
@@ -20,14 +20,14 @@ class LZMAError(Exception):
 
 
 class LZMACompressor:
-    """Fails on creation, before anything is written."""
+    """A compressor stub that fails on creation, before anything is written."""
 
     def __init__(self, *_arguments: Any, **_options: Any) -> None:
-        raise LZMAError(_MISSING)
+        raise LZMAError(_UNSUPPORTED_MESSAGE)
 
 
 class LZMADecompressor:
-    """Fails when it first receives data."""
+    """A decompressor stub that fails when it first receives data."""
 
     check = CHECK_UNKNOWN
     eof = False
@@ -38,7 +38,7 @@ class LZMADecompressor:
         pass
 
     def decompress(self, _data: bytes, _max_length: int = -1) -> bytes:
-        raise LZMAError(_MISSING)
+        raise LZMAError(_UNSUPPORTED_MESSAGE)
 
 
 def is_check_supported(_check: int) -> bool:
@@ -47,8 +47,8 @@ def is_check_supported(_check: int) -> bool:
 
 
 def _encode_filter_properties(_properties: Any) -> bytes:
-    raise LZMAError(_MISSING)
+    raise LZMAError(_UNSUPPORTED_MESSAGE)
 
 
 def _decode_filter_properties(_filter: int, _properties: bytes) -> Any:
-    raise LZMAError(_MISSING)
+    raise LZMAError(_UNSUPPORTED_MESSAGE)

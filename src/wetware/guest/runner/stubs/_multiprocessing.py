@@ -4,18 +4,18 @@ from __future__ import annotations
 
 __all__ = ["SemLock", "sem_unlink"]
 
-_MISSING = "a guest has no operating-system processes or inter-process locks: use asyncio's locks"
+_UNSUPPORTED_MESSAGE = "a guest has no operating-system processes or inter-process locks: use asyncio's locks"
 
 
 class SemLock:
-    """Fails on creation."""
+    """A lock stub that fails on creation."""
 
     SEM_VALUE_MAX = 0x7FFF_FFFF
 
     def __init__(self, *_arguments: object, **_named: object) -> None:
-        raise OSError(_MISSING)
+        raise OSError(_UNSUPPORTED_MESSAGE)
 
 
 def sem_unlink(_name: str) -> None:
     """Fail, because there are no semaphores."""
-    raise OSError(_MISSING)
+    raise OSError(_UNSUPPORTED_MESSAGE)

@@ -14,9 +14,9 @@ import weakref
 from collections.abc import Callable
 from typing import Any, Final, Self
 
-_MISSING = "a guest has no TLS of its own: the host provides it only for https:"
+_UNSUPPORTED_MESSAGE = "a guest has no TLS of its own: the host provides it only for https:"
 _UPGRADE: Final = b"OPTIONS * HTTP/1.1\r\nHost: tls\r\nConnection: Upgrade\r\nUpgrade: TLS/1.3\r\n\r\n"
-_UPGRADED: Final = b"HTTP/1.1 101 "
+_UPGRADE_RESPONSE_PREFIX: Final = b"HTTP/1.1 101 "
 _READ_CHUNK_BYTES: Final = 16 << 10
 _WOULD_BLOCK: Final = "the operation did not complete"
 
@@ -100,7 +100,7 @@ for _error in (
 
 
 def _refuse(*_arguments: Any, **_options: Any) -> Any:
-    raise SSLError(_MISSING)
+    raise SSLError(_UNSUPPORTED_MESSAGE)
 
 
 def _ignore(*_arguments: Any, **_options: Any) -> None:
@@ -142,7 +142,7 @@ class MemoryBIO:
         self._ended = True
 
 
-class _Wrapped:
+class _PlaintextSSLSocket:
     """The replacement for `_SSLSocket`, over a socket or buffers, with TLS terminated by the host.
 
     Args:
@@ -168,31 +168,33 @@ class _Wrapped:
         self.server_hostname = hostname
         self.server_side = False
         self._owner = weakref.ref(owner)  # weak, because the owner refers to this object
-        self._take = take
-        self._give = give
+        self._receive = take
+        self._send = give
         self._upgrade_bytes_sent = 0
-        self._waiting = bytearray()  # received but not yet consumed
+        self._receive_buffer = bytearray()  # received but not yet consumed
 
     def do_handshake(self) -> None:
         """Send the upgrade request to the host, and wait for its response."""
         while self._upgrade_bytes_sent < len(_UPGRADE):
-            self._upgrade_bytes_sent += self._give(_UPGRADE[self._upgrade_bytes_sent :])
-        while (end := self._waiting.find(b"\r\n\r\n")) < 0:
-            more = self._take(_READ_CHUNK_BYTES)
-            self._waiting += more
-            if not more or not _UPGRADED.startswith(self._waiting[: len(_UPGRADED)]):
-                raise SSLError(_MISSING)  # the peer is not the host's proxy
-        del self._waiting[: end + 4]
+            self._upgrade_bytes_sent += self._send(_UPGRADE[self._upgrade_bytes_sent :])
+        while (end := self._receive_buffer.find(b"\r\n\r\n")) < 0:
+            more = self._receive(_READ_CHUNK_BYTES)
+            self._receive_buffer += more
+            if not more or not _UPGRADE_RESPONSE_PREFIX.startswith(
+                self._receive_buffer[: len(_UPGRADE_RESPONSE_PREFIX)]
+            ):
+                raise SSLError(_UNSUPPORTED_MESSAGE)  # the peer is not the host's proxy
+        del self._receive_buffer[: end + 4]
 
     def read(self, size: int, buffer: Any = None) -> Any:
         """Read into `buffer` and return the count, or return the bytes. Nothing is read at EOF."""
         if buffer is not None:
             size = min(size, len(buffer)) if size > 0 else len(buffer)
-        if self._waiting:
-            content = bytes(self._waiting[:size])
-            del self._waiting[:size]
+        if self._receive_buffer:
+            content = bytes(self._receive_buffer[:size])
+            del self._receive_buffer[:size]
         else:
-            content = self._take(size) if size else b""
+            content = self._receive(size) if size else b""
         if buffer is None:
             return content
         buffer[: len(content)] = content
@@ -200,11 +202,11 @@ class _Wrapped:
 
     def write(self, content: Any) -> int:
         """Write, and return the number of bytes sent."""
-        return self._give(content)
+        return self._send(content)
 
     def pending(self) -> int:
         """Return the number of bytes that can be read without waiting."""
-        return len(self._waiting)
+        return len(self._receive_buffer)
 
     def shutdown(self) -> Any:
         """Unwrap the socket. Nothing is sent to the peer."""
@@ -268,7 +270,7 @@ class _SSLContext:
 
     def _wrap_socket(
         self, sock: Any, server_side: bool, server_hostname: str | None = None, *, owner: Any, session: Any
-    ) -> _Wrapped:
+    ) -> _PlaintextSSLSocket:
         del session  # sessions cannot be resumed
         if server_side:
             _refuse()
@@ -286,7 +288,7 @@ class _SSLContext:
             except BlockingIOError:
                 raise SSLWantWriteError(3, _WOULD_BLOCK) from None
 
-        return _Wrapped(self, take, give, server_hostname, owner)
+        return _PlaintextSSLSocket(self, take, give, server_hostname, owner)
 
     def _wrap_bio(
         self,
@@ -297,7 +299,7 @@ class _SSLContext:
         *,
         owner: Any,
         session: Any,
-    ) -> _Wrapped:
+    ) -> _PlaintextSSLSocket:
         del session
         if server_side:
             _refuse()
@@ -307,7 +309,7 @@ class _SSLContext:
                 raise SSLWantReadError(2, _WOULD_BLOCK)
             return incoming.read(size)
 
-        return _Wrapped(self, take, outgoing.write, server_hostname, owner)
+        return _PlaintextSSLSocket(self, take, outgoing.write, server_hostname, owner)
 
     def get_ciphers(self) -> list[Any]:
         """Return no ciphers."""

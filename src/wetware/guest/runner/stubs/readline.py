@@ -15,7 +15,7 @@ _length = [-1]
 
 
 def add_history(line: str) -> None:
-    """Add a line."""
+    """Add a line to the history."""
     _history.append(line)
 
 
@@ -45,18 +45,18 @@ def replace_history_item(position: int, line: str) -> None:
 
 
 def read_history_file(filename: Any = "~/.history") -> None:
-    """Add the lines of a file."""
+    """Append the lines of a file to the history."""
     _history.extend(Path(filename).expanduser().read_text().splitlines())
 
 
 def write_history_file(filename: Any = "~/.history") -> None:
-    """Write the lines to a file."""
+    """Write the history to a file."""
     kept = _history if _length[0] < 0 else _history[len(_history) - _length[0] :]
     Path(filename).expanduser().write_text("".join(f"{line}\n" for line in kept))
 
 
 def append_history_file(count: int, filename: Any = "~/.history") -> None:
-    """Add the last lines to a file."""
+    """Append the last `count` history lines to a file."""
     with Path(filename).expanduser().open("a") as file:
         file.writelines(f"{line}\n" for line in _history[max(0, len(_history) - count) :])
 
