@@ -307,8 +307,8 @@ def pytest(arguments: list[str]) -> int:
 
 
 def side_by_side(processors: int) -> list[str]:
-    """Return pytest's options for a parallel run: one worker per CPU plus one, as many tests wait."""
-    return ["-n", str(min(processors + 1, 4)), "--dist", "loadfile"] if processors > 1 else []
+    """Return pytest's options for a parallel run: two workers per CPU, as many tests wait."""
+    return ["-n", str(min(2 * processors, 4)), "--dist", "loadfile"] if processors > 1 else []
 
 
 def begin_interpreter(**environment: str) -> subprocess.Popen[bytes]:

@@ -46,7 +46,7 @@ def test_invalid_command_line_is_refused(make, line, capsys):
     assert "usage: make.py" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("processors", "at_a_time"), [(1, None), (2, "3"), (64, "4")])
+@pytest.mark.parametrize(("processors", "at_a_time"), [(1, None), (2, "4"), (64, "4")])
 def test_parallelism_follows_the_cpu_count(make, processors, at_a_time):
     chosen = make.side_by_side(processors)
     assert chosen == ([] if at_a_time is None else ["-n", at_a_time, "--dist", "loadfile"])
