@@ -228,11 +228,12 @@ class Cluster:
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
             extensions = self.node.guests.extensions
             handoffs = NodeHandoffs(self.me, self.policy)
+            self.node.guests.remote_nodes.resumption.handoffs = handoffs
             # last in the list, so that an entry of `extras` replaces a feature's capability of the same name
             services = ClusterServices(
                 self.extras,
                 self.node.guests.blobs,
-                (self.pubsub.revoke, self._network.revoke, handoffs.revoke),
+                (self.pubsub.revoke, self._network.revoke),
             )
             extensions.append(services)
             stack.callback(extensions.remove, services)
@@ -260,7 +261,6 @@ class Cluster:
             remote_nodes = self.node.guests.remote_nodes
             remote_nodes.join(cluster_peers)
             peers.connected = remote_nodes.resumption.watch
-            remote_nodes.resumption.handoffs = handoffs
             stack.callback(remote_nodes.leave)
             stack.callback(peers.on_lost(lambda peer, _: relays.connection_lost(peer)))
             relays.start()

@@ -8,13 +8,14 @@ from cluster_of_nodes import CAP, until
 from programs_of_nodes import Program
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
-from wetware import connect, exported
+from wetware import connect, exported, leash
+from wetware.capnp import release
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import vat
 from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.server_base import ServerBase
 from wetware.cluster.net.dialer import UnreachableError
-from wetware.errors import BrokenError, RemoteError
+from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.host.handoffs import _class_allows_handoff
 from wetware.schema.capstore_capnp import CapStore, CapStore_Server
 from wetware.schema.process_capnp import Process
@@ -215,6 +216,8 @@ async def test_class_can_forbid_its_handoff(cluster):
     async with passed(cluster, Private()) as cap:
         assert await works(cap)
     assert not await works(cap)
+    with pytest.raises(BrokenError, match=f"client {cluster.keys['ada'].peer}, which served or proxied"):
+        await cap.get(id="")
 
 
 async def test_channel_is_handed_off_and_closes_when_the_recipient_is_lost(cluster):
@@ -280,3 +283,129 @@ async def test_introduce_uses_handoff_unless_a_node_is_old(cluster, old):
     assert await works(cap)
     cluster.clusters[0].use_policy(cluster.policy(ada=DENIED))
     assert await works(cap) == old
+
+
+async def pass_through_dialled_sessions(cluster, entry):
+    """Log in at node `entry`, and pass a box of node 0 to a program on node 1; return the program's copy."""
+    await cluster.nodes[0].cap_store.set("thing", Box())
+    program = await inbox(cluster, 1)
+    async with login(cluster, "ada", entry) as first:
+        host, recipient = [await first.dial(each.me) or first for each in cluster.clusters[:2]]
+        cap = await host.cap_store.get("thing", CapStore)
+        await (await recipient.cap_store.get("inbox", CapStore)).set(id="thing", cap=cap)
+    return program.kept["thing"]._as(CapStore)
+
+
+@pytest.mark.parametrize("entry", [0, 1, 2], ids=["host", "recipient", "third node"])
+async def test_revoking_an_account_revokes_what_it_passed_through_dialled_sessions(tmp_path, entry):
+    async with tenant_cluster(tmp_path, max(2, entry + 1), ada=ALL, bob=ALL) as cluster:
+        cap = await pass_through_dialled_sessions(cluster, entry)
+        result = (await cap.get(id="")).cap._as(CapStore)
+        cluster.clusters[entry].use_policy(cluster.policy(bob=DENIED))
+        assert await works(cap)
+        cluster.clusters[entry].use_policy(cluster.policy(ada=DENIED))
+        assert not await works(cap)
+        assert not await works(result)
+        cluster.clusters[entry].use_policy(cluster.policy())
+        async with login(cluster, "ada", entry) as first:
+            assert await (await first.dial(cluster.clusters[entry - 1].me)).ps() is not None
+        assert not await works(cap)
+
+
+async def test_dialled_session_keeps_the_identity_of_objects_that_return_to_their_node(cluster):
+    here, there = Box(), Box()
+    program = await inbox(cluster, 1)
+    await cluster.nodes[1].cap_store.set("there", there)
+    own = await cluster.clusters[0].peers.session(cluster.clusters[1].me)
+    remote_nodes = cluster.nodes[0].guests.remote_nodes
+    dialled = await remote_nodes.session_at(cluster.clusters[1].me, cluster.keys["ada"].peer)
+    box = (await dialled.cap_store.get(id="inbox")).cap._as(CapStore)
+    await dialled.cap_store.set(id="back", cap=(await own.cap_store.get(id="there")).cap)
+    assert vat.local(await cluster.nodes[1].cap_store.get("back", CapStore)) is there
+    await box.set(id="here", cap=here)
+    bypass = (await own.cap_store.get(id="inbox")).cap._as(CapStore)
+    returned = (await bypass.get(id="here")).cap
+    assert list(program.kept) == ["here"]
+    assert vat.local(returned) is here
+    assert vat.local(Membrane().wrap(returned)) is None
+    remote_nodes.revoke(cluster.keys["ada"].peer, "revoked")
+    assert vat.local(returned) is None
+
+
+async def test_purge_revokes_what_the_account_has_passed_on(tmp_path):
+    async with tenant_cluster(tmp_path, 2, ada=ALL, root=ALL) as cluster:
+        async with passed(cluster, Box()) as handed_off:
+            pass
+        proxied = await pass_through_dialled_sessions(cluster, 0)
+        assert await works(handed_off)
+        assert await works(proxied)
+        await (await cluster.login("root")).accounts.purge(id=str(cluster.keys["ada"].peer))
+        assert not await works(handed_off)
+        assert not await works(proxied)
+
+
+class SlowBox(Box):
+    """A box whose `get` returns once `ready` is set."""
+
+    def __init__(self):
+        super().__init__()
+        self.ready = asyncio.Event()
+
+    async def get(self, *, id, context):  # noqa: A002 - the schema's
+        await self.ready.wait()
+        return {"cap": Box()}
+
+
+async def pass_promise(cluster, box):
+    """Pass a promise for `box.get` to node 1; return the giver's two connections and the node's copy."""
+    await cluster.nodes[0].cap_store.set("thing", box)
+    host, recipient = await cluster.login("ada", 0), await cluster.login("ada", 1)
+    slow = await host.node.cap_store.get("thing", CapStore)
+    await recipient.node.cap_store.set("thing", slow.get(id="").cap)
+    connections = [host.client.connection, recipient.client.connection]
+    return connections, await cluster.nodes[1].cap_store.get("thing", CapStore)
+
+
+@pytest.mark.parametrize("first", [0, 1], ids=["host", "recipient"])
+async def test_graceful_close_waits_for_a_passed_promise(cluster, first):
+    box = SlowBox()
+    connections, cap = await pass_promise(cluster, box)
+    asyncio.get_running_loop().call_soon(box.ready.set)
+    await connections[first].close()
+    await connections[1 - first].close()
+    assert await works(cap)
+
+
+async def test_graceful_close_gives_up_on_a_promise_that_does_not_resolve(cluster, monkeypatch):
+    monkeypatch.setattr(vat, "HANDOFF_LINGER_SECONDS", 0.01)
+    connections, cap = await pass_promise(cluster, SlowBox())
+    for connection in connections:
+        await connection.close()
+    assert not await works(cap)
+
+
+async def test_leash_can_be_passed_as_a_capability(cluster):
+    await cluster.nodes[0].cap_store.set("thing", Box())
+    async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
+        leashed = leash(await host.cap_store.get("thing", CapStore), only=["set"])
+        await recipient.cap_store.set("thing", leashed)
+        cap = await cluster.nodes[1].cap_store.get("thing", CapStore)
+        assert await works(cap)
+        with pytest.raises(RemoteError, match="get"):
+            await cap.get(id="")
+        leashed.revoke()
+        assert not await works(cap)
+
+
+async def test_errors_name_their_cause(cluster):
+    async with passed(cluster, SlowBox()) as cap:
+        pass
+    assert await works(cap)
+    call = cap.get(id="")
+    assert await works(cap)
+    cluster.clusters[1].peers.cut(cluster.clusters[0].me, "the node is dead")
+    with pytest.raises(BrokenError, match="the node is dead; no answer was received, so the call may have"):
+        await call
+    release(cap)
+    with pytest.raises(LocalError, match="released"):
+        cap.get(id="")

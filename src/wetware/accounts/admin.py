@@ -147,6 +147,7 @@ class AccountsServer(Accounts_Server):
                 await _delete_all(Store(service.own(f"{records}{account}/")))
             await _delete_all(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")
+        guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
         guests.cap_store.forget(account)
         await asyncio.to_thread(_remove_blobs, (await guests.blobs.opened()).store, str(account))
 

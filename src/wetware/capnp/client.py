@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 
 from wetware.capnp import hooks
 from wetware.capnp.errors import refusal
-from wetware.capnp.rpc.stream import start_stream
+from wetware.capnp.rpc.stream import null_error, start_stream
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -57,14 +57,14 @@ class Client:
         """Start a call."""
         hook = self._hook
         if hook is None:
-            raise LocalError(f"the capability {type(self).__qualname__} is null: it was not granted")
+            raise null_error(self)
         return hook.send(interface_id, method_id, content, hints)
 
     def _stream(self, interface_id: int, method_id: int, content: Any) -> Awaitable[None]:
         """Start a streaming call. Awaiting the result waits until the window has room for the next one."""
         hook = self._hook
         if hook is None:
-            raise LocalError(f"the capability {type(self).__qualname__} is null: it was not granted")
+            raise null_error(self)
         return start_stream(hook, interface_id, method_id, content)
 
     def _release(self) -> None:
@@ -143,4 +143,6 @@ def hook_of(value: Any) -> hooks.Hook | None:
         return value._hook  # noqa: SLF001 - this file's own slot
     if isinstance(value, hooks.ServerBase):
         return _server_hook[0](value)
+    if hasattr(type(value), "_as_client"):  # a leash, whose class this package cannot import
+        return hook_of(value._as_client())  # noqa: SLF001 - not for users
     raise refusal("a capability", value)

@@ -157,6 +157,7 @@ class Guests:
         for extension in self.extensions:
             with errors_logged(extension, "revoke"):
                 extension.revoke(account, why)
+        self.remote_nodes.revoke(account, why)
         self.end_processes(account, why)
 
     def process_counts(self) -> dict[PeerId, int]:

@@ -32,6 +32,7 @@ from wetware.capnp.rpc.delegations import Delegations
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.capnp.rpc.giving import GiverNetwork
 from wetware.capnp.rpc.membrane import innermost
+from wetware.capnp.rpc.transport import StreamLink
 from wetware.capnp.server_base import ServerBase
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import WetwareError
@@ -78,6 +79,9 @@ class NodeHandoffs(GiverNetwork):
 
     def _admitted(self, peer: PeerId, connection: Connection, is_node: bool) -> None:
         self.attach(connection, peer.binary, peer_accepts=is_node)
+        if not is_node and isinstance(connection.link, StreamLink):
+            # Otherwise the holder of a proxied capability could not tell whose departure broke it.
+            connection.link.peer_name = f"the client {peer}, which served or proxied this capability,"
 
     async def close(self) -> None:
         """Stop connecting to hosts."""

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.host.blob_peers import PeeringBlobs
+from wetware.host.dialled_sessions import DialledSessions
 from wetware.host.handoffs import offered_by_handoff
 from wetware.host.links import Links
 from wetware.host.program_fetch import Fetcher
@@ -56,6 +57,7 @@ class RemoteNodes:
         self.cluster_peers: ClusterPeers | None = None
         self.links = Links(executor, self, run)
         self.resumption = Resumption(programs, run)
+        self._dialled = DialledSessions()
         self._fetcher = Fetcher()
         self._blobs = blobs
         self._references: weakref.WeakKeyDictionary[ProcessFacade, bytes] = weakref.WeakKeyDictionary()
@@ -96,8 +98,18 @@ class RemoteNodes:
             RemoteError: the node denies the account, or does not accept introductions from this node.
         """
         cluster = self.cluster
+        # Before the first await, so that a revocation while connecting also reaches this session.
+        membrane = None if account is None else self._dialled.membrane(account, peer)
         peering = await cluster.peering(peer)
+        if membrane is not None:
+            peering = membrane.wrap(peering)
         return (await peering.session_for(account=(account or cluster.me).binary)).session
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        """Break what an account has passed between nodes, by a handoff or through a dialled session."""
+        self._dialled.revoke(account, reason)
+        if self.resumption.handoffs is not None:
+            self.resumption.handoffs.revoke(account, reason)
 
     # --- processes of this node ---
     def address_of(self, process: ProcessFacade) -> dict[str, Any]:

@@ -186,6 +186,10 @@ class Leash:
                 show(self.shown)
         return self._client
 
+    def _as_client(self) -> Client:
+        """Let `hook_of` accept a leash in params and results."""
+        return self.client
+
     def revoke(self, reason: str = "the capability was revoked") -> None:
         """Revoke the capability and everything obtained through it, on every node. Calls in flight fail."""
         if self._loop is None:  # it was never granted

@@ -26,7 +26,7 @@ import asyncio
 import weakref
 from collections.abc import Awaitable, Callable, Iterable
 from copy import copy
-from typing import TYPE_CHECKING, Any, Final, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar, overload
 
 from wetware.base.stopwatch import Stopwatch
 from wetware.capnp.client import Client, hook_of
@@ -158,6 +158,9 @@ class Membrane:
         "revoked",
         "under_way",
     )
+
+    TRANSPARENT: ClassVar[bool] = False
+    """Whether `vat.local` finds objects behind this membrane. Never set it on one that checks calls."""
 
     def __init__(
         self,
@@ -368,6 +371,9 @@ class _Wrapper(Cap):
             return self
         end = inner.resolved()
         return self if end is inner else self.membrane.cross(end, inward=self.inward)
+
+    def unwrapped(self) -> Cap:
+        return self.inner.resolved().unwrapped() if self.membrane.TRANSPARENT else self
 
     @property
     def is_promise(self) -> bool:

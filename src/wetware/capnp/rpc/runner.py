@@ -28,6 +28,7 @@ from wetware.capnp import client, hooks
 from wetware.capnp.pending import set_shortcut
 from wetware.capnp.rpc.carrier import Carrier, failed, finished
 from wetware.capnp.rpc.core.agenda import Agenda
+from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.rpc.failures import FailureLog
@@ -211,6 +212,8 @@ def hook_for(server: hooks.ServerBase) -> LocalCap:
 def server_of(hook: hooks.Hook | None) -> Any:
     """Return the object behind a local, unwrapped capability; None for any other capability."""
     end = hook.resolved() if hook is not None else None
+    if isinstance(end, Cap):
+        end = end.unwrapped()
     return end.server if isinstance(end, LocalCap) else None
 
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from wetware.capnp import hooks
     from wetware.capnp.client import Client
 
-__all__ = ["WINDOW", "Streamed", "drained", "room_for", "set_window", "start_stream"]
+__all__ = ["WINDOW", "Streamed", "drained", "null_error", "room_for", "set_window", "start_stream"]
 
 WINDOW: Final = 256 << 10
 """The default window in bytes; see `set_window`."""
@@ -117,7 +117,7 @@ def room_for(client: Client) -> Streamed:
     """
     hook = client._hook  # noqa: SLF001 - the seam between clients and their hooks
     if hook is None:
-        raise LocalError(f"the capability {type(client).__qualname__} is null: it was not granted")
+        raise null_error(client)
     return Streamed(_flow(hook))
 
 
@@ -137,3 +137,9 @@ class _DrainWaiter(Awaitable[None]):
 
     def __await__(self) -> Generator[None, None, None]:
         return self._flow.wait(0)
+
+
+def null_error(client: object) -> LocalError:
+    """Return the error for a call on a null client."""
+    name = type(client).__qualname__
+    return LocalError(f"the capability {name} is null: it was not granted, or it has been released")

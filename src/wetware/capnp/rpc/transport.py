@@ -234,6 +234,7 @@ class StreamLink(Link):
 
     Attributes:
         silent: the seconds since the peer last sent anything, counted only while reading.
+        peer_name: what errors call the peer after it has closed the connection.
     """
 
     def __init__(
@@ -252,6 +253,7 @@ class StreamLink(Link):
         self.silent = 0.0
         self._write_stall_seconds = 0.0
         self._partial_message_seconds = 0.0
+        self.peer_name = "the peer"
         self._written = 0
         self._bytes_written = 0
         self._messages = 0
@@ -318,7 +320,7 @@ class StreamLink(Link):
 
     def eof_received(self) -> bool:
         """Handle the peer's half-close; it may still read pending output."""
-        self.ended("the peer has closed the connection")
+        self.ended(f"{self.peer_name} has closed the connection")
         return False
 
     def connection_lost(self, exc: Exception | None) -> None:

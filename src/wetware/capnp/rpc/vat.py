@@ -19,6 +19,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 
@@ -132,10 +133,14 @@ class Connection:
         """Close gracefully: wait briefly for open handoffs, then send all pending output."""
         self.link.runner.agenda.run()
         handoff = self.link.peer.connection.handoff
-        if handoff is not None and handoff.gifts:
-            accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            handoff.on_drained.append(lambda: accepted.set_result(None))
-            await asyncio.wait([accepted], timeout=HANDOFF_LINGER_SECONDS)
+        if handoff is not None and handoff.is_giving:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(HANDOFF_LINGER_SECONDS):
+                    # Check again after each wake-up: a promise that has resolved starts its handoff next.
+                    while handoff.is_giving:
+                        drained = asyncio.Event()
+                        handoff.on_drained.append(drained.set)
+                        await drained.wait()
         await cast("Any", self.link).close()
 
     def kill(self, why: str = "this side has cut the connection") -> None:

@@ -75,6 +75,10 @@ class Cap(hooks.Hook):
         """Return the capability that this one has resolved to, or itself."""
         return self
 
+    def unwrapped(self) -> Cap:
+        """Return the capability behind transparent membranes, or itself."""
+        return self
+
     def watch(self, watcher: Callable[[Any], object], what: Any) -> None:
         """Queue `watcher(what)` when this promise resolves. No effect if the capability is not a promise."""
 

@@ -127,6 +127,8 @@ class Exports:
             if promise:
                 if cap.is_promise:
                     cap.watch(self._on_resolved, entry)
+                    if handoff is not None:
+                        handoff.track_promise(entry)
                 else:
                     self._connection.agenda.post(self._on_resolved, entry)
             elif handoff is not None and handoff.is_transferable(cap):
@@ -205,6 +207,8 @@ class Exports:
             cap.unwatch(entry)
             if isinstance(cap, Vine):
                 cap.close()
+            elif (handoff := self._connection.handoff) is not None and handoff.promised:
+                handoff.forget_promise(entry)
 
     def _on_resolved(self, entry: Export) -> None:
         """Send the `Resolve` of an exported promise."""
@@ -217,6 +221,8 @@ class Exports:
             entry.cap = new
             self._by_cap[id(new)] = entry
             new.watch(self._on_resolved, entry)
+            if connection.handoff is not None:
+                connection.handoff.track_promise(entry)
             return
         self._forget(entry)
         if isinstance(new, BrokenCap):

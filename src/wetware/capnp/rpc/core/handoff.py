@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.rpc.core.capability import Answer, Cap
     from wetware.capnp.rpc.core.connection import Connection
+    from wetware.capnp.rpc.core.exports import Export
     from wetware.capnp.rpc.core.network import Timer
     from wetware.capnp.rpc.core.provisions import Provisions
     from wetware.capnp.rpc.core.remote import ImportCap
@@ -73,7 +74,9 @@ class Handoff:
         gifts: the open handoffs that this vat has started, with the peer as host or as recipient.
         provided: the peer's provisions by question id, until their `Finish`.
         receiving: the open handoffs that the peer has started, with this vat as recipient.
-        on_drained: callbacks to run once when `gifts` becomes empty.
+        promised: the unresolved promises that this vat has passed from or to the peer, each with the other
+            connection. A handoff may start when one resolves.
+        on_drained: callbacks to run once when `is_giving` becomes false.
     """
 
     def __init__(
@@ -87,6 +90,7 @@ class Handoff:
         # Dictionaries serve as ordered sets, so that a simulation with the same seed takes the same course.
         self.gifts: dict[_OutgoingHandoff, None] = {}
         self.receiving: dict[_IncomingHandoff, None] = {}
+        self.promised: dict[Export, Handoff] = {}
         self.provided: dict[int, ProvisionKey] = {}
         self.vines: dict[int, _OutgoingHandoff] = {}
         self.on_drained: list[Callable[[], None]] = []
@@ -113,7 +117,30 @@ class Handoff:
     def forget(self, gift: _OutgoingHandoff) -> None:
         """Remove a handoff that has ended."""
         del self.gifts[gift]
-        while self.on_drained and not self.gifts:
+        self._notify_if_drained()
+
+    def track_promise(self, entry: Export) -> None:
+        """Record a promise that is exported to the peer, if it belongs to a vat that can be a host."""
+        home = entry.cap.connection
+        host = None if home is None else home.handoff
+        if self.peer_accepts and host is not None and host.peer_accepts:
+            self.promised[entry], host.promised[entry] = host, self
+
+    def forget_promise(self, entry: Export) -> None:
+        """Remove a promise that has resolved or was released. No effect on other exports."""
+        host = self.promised.pop(entry, None)
+        if host is not None:
+            del host.promised[entry]
+            host._notify_if_drained()  # noqa: SLF001 - the same class
+            self._notify_if_drained()
+
+    @property
+    def is_giving(self) -> bool:
+        """Whether closing the connection now could break a capability that is being passed on."""
+        return bool(self.gifts or self.promised)
+
+    def _notify_if_drained(self) -> None:
+        while self.on_drained and not self.is_giving:
             self.on_drained.pop()()
 
     def on_disembargo_accept(self, target: Target, embargo: bytes) -> None:

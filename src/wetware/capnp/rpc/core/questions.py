@@ -247,7 +247,7 @@ class Questions:
         """Fail all questions: the connection has ended."""
         entries, self.entries = self.entries, {}
         if type(error) is DisconnectedError:
-            error = UnansweredError(f"{error} before the answer came: the call may have happened")
+            error = UnansweredError(f"{error}; no answer was received, so the call may have happened")
         for question in entries.values():
             question.settle(None, error)
 

@@ -1,0 +1,69 @@
+"""Keeps what an account passes through a dialled session revocable.
+
+A dialled session uses the connection between two nodes, which outlives the account's access. A membrane on
+the node that dials takes the place of the account's own connection.
+
+Invariants:
+
+1. There is one membrane per account and dialled node. With a single one per account, a capability that is
+   passed from one dialled node to another would cross it twice, and come out unwrapped.
+2. Revoking an account breaks every capability that has crossed one of its membranes, in either direction.
+3. A wrapped capability is proxied by this node, so no handoff bypasses the membrane.
+4. A capability that is passed back to its own node is recognised there, as it is without a membrane.
+
+Tests: `tests/host/test_handoff.py`.
+"""
+
+from __future__ import annotations
+
+import weakref
+from typing import TYPE_CHECKING
+
+from wetware.capnp.rpc.core.remote import ImportCap
+from wetware.capnp.rpc.membrane import Membrane
+
+if TYPE_CHECKING:
+    from wetware.capnp.rpc.core.capability import Cap
+    from wetware.cluster.keys.identity import PeerId
+
+__all__ = ["DialledSessions"]
+
+
+class _SessionMembrane(Membrane):
+    """The membrane around one account's sessions on the node `peer`."""
+
+    __slots__ = ("__weakref__", "_peer")
+
+    TRANSPARENT = True
+
+    def __init__(self, peer: PeerId) -> None:
+        super().__init__()
+        self._peer = peer.binary
+
+    def cross(self, cap: Cap, *, inward: bool) -> Cap:
+        if not inward and isinstance(cap, ImportCap) and cap.connection is not None:
+            handoff = cap.connection.handoff
+            if handoff is not None and handoff.peer == self._peer:
+                return cap  # otherwise the other node would get a proxy for its own object
+        return super().cross(cap, inward=inward)
+
+
+class DialledSessions:
+    """The membranes around the sessions that accounts have dialled from this node."""
+
+    def __init__(self) -> None:
+        # A membrane lives as long as one of its capabilities or calls does.
+        self._membranes: weakref.WeakValueDictionary[tuple[PeerId, PeerId], Membrane] = (
+            weakref.WeakValueDictionary()
+        )
+
+    def membrane(self, account: PeerId, peer: PeerId) -> Membrane:
+        """Return the membrane for an account's sessions on another node."""
+        return self._membranes.setdefault((account, peer), _SessionMembrane(peer))
+
+    def revoke(self, account: PeerId, reason: str) -> None:
+        """Break an account's dialled sessions, and everything that was obtained or passed through them."""
+        for key, membrane in list(self._membranes.items()):
+            if key[0] == account:
+                del self._membranes[key]
+                membrane.revoke(reason)
