@@ -212,7 +212,7 @@ async def test_unsupported_wasi_version_is_refused(node):
     text = returning("(i32.const 0)").replace(
         b"(component", b'(component (import "wasi:io/poll@0.3.0" (instance))'
     )
-    with pytest.raises(NotRunnableError, match=r"version 0\.2 of wasi:io/poll is given"):
+    with pytest.raises(NotRunnableError, match=r"provides version 0\.2 of wasi:io/poll"):
         await node.load(text)
 
 

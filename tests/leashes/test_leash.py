@@ -292,7 +292,7 @@ async def test_leashed_function_is_recorded_by_name():
     calls = []
     held = leash(sanitize, record=calls.append)
     assert await call(held.client, "", "x") == "x"
-    assert [str(each) for each in calls] == ["cut('x') -> 'x'"]
+    assert [str(each) for each in calls] == ["sanitize('x') -> 'x'"]
 
 
 async def test_approval_wait_does_not_count_toward_a_remote_deadline():

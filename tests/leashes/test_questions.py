@@ -103,7 +103,7 @@ async def test_open_requests_are_bounded(questions):
     assert "0" not in [each.what for each in await questions.list()]
     for number in range(MAX_PER_REQUESTER, MAX_PER_ACCOUNT):
         await asked(questions, "x", asker=number)
-    with pytest.raises(LimitError, match="256 questions"):
+    with pytest.raises(LimitError, match="256 approval requests"):
         await questions.ask("ada", "one more", by="another")
     for each in waiting:
         await given_up(each)

@@ -518,7 +518,7 @@ def test_a_storage_that_lost_committed_entries_is_refused():
 
 
 def test_an_applied_index_beyond_the_commit_index_is_refused():
-    with pytest.raises(LocalError, match="cannot be applied"):
+    with pytest.raises(LocalError, match="cannot apply entry 2"):
         Node(storage=storage_with((1, 1), term=1, commit=1), applied=2)
 
 

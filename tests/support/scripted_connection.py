@@ -60,7 +60,7 @@ class Transport:
 class Worker:
     """Stands in for the process that receives all requests."""
 
-    crowded = False
+    is_backlogged = False
 
     def __init__(self):
         self.told = []
