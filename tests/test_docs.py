@@ -25,10 +25,9 @@ def blocks():
 
 
 def marks_of(document, code):
-    if "ww kv status" in code:  # runbooks that wait for three nodes
-        return pytest.mark.slow
-    # The first of these to run may have to build the guest interpreter.
-    return PYTHON_GUESTS if document.name in {"README.md", "sandbox.md", "serving.md", "blobs.md"} else ()
+    # The first example to run may have to build the guest interpreter.
+    is_introduction = document.name in {"README.md", "quickstart.md"}
+    return PYTHON_GUESTS if is_introduction else [*PYTHON_GUESTS, pytest.mark.slow]
 
 
 RUNNABLE = [

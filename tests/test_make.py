@@ -129,6 +129,7 @@ def without_ensurepip(make, tmp_path, monkeypatch):
 
 
 @pytest.mark.usefixtures("without_ensurepip")
+@pytest.mark.slow
 def test_outside_pip_is_used_without_ensurepip(make):
     command = make.create_venv()
     assert command[-2:] == ["--python", str(make.PYTHON)]

@@ -222,6 +222,7 @@ def test_guard_fails_above_ten_percent_regression():
 # --- the command
 
 
+@pytest.mark.slow
 def test_command_writes_html_and_json_reports(tmp_path):
     done = subprocess.run(
         [

@@ -299,6 +299,7 @@ BAD = {
 }
 
 
+@pytest.mark.slow
 def test_generated_modules_and_their_users_pass_type_checking(tmp_path):
     good = write(tmp_path, "good.py", GOOD)
     out = typed(good, HERE / "everything_capnp.py", HERE / "common_capnp.py")

@@ -15,6 +15,8 @@ from wetware.cli.toolchains import compile_c, compile_go
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python.bundle import bundle, unbundle
 
+pytestmark = pytest.mark.slow
+
 TINY = {"tiny.py": "def answer(): return 42\n"}
 
 

@@ -16,6 +16,8 @@ from ww_process import NOTE, START, environment
 
 from wetware.cli.exit_codes import ExitCode
 
+pytestmark = pytest.mark.slow
+
 CAP = 60  # timeout in seconds for events that normally take milliseconds
 
 

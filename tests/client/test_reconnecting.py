@@ -20,6 +20,8 @@ from wetware.cluster_client import connect
 from wetware.errors import LocalError, OutcomeUnknownError, RemoteError
 from wetware.process.reasons import Killed, NodeLost
 
+pytestmark = pytest.mark.slow
+
 
 @contextlib.asynccontextmanager
 async def several(path, count):

@@ -246,6 +246,7 @@ async def test_an_accepting_guest_is_connected_once_it_has_accepted(node, channe
 
 
 @pytest.mark.parametrize("mode", ["listener", "file"])
+@pytest.mark.slow
 async def test_go_accept_does_not_block_other_goroutines(node, go_program, host, mode):
     """Uses `net.FileListener` on descriptor 3 like Wetware's Go guests, and also a plain file."""
     channel = "auto" if mode == "listener" else "stream"
@@ -261,6 +262,7 @@ async def test_go_accept_does_not_block_other_goroutines(node, go_program, host,
     assert await process.monitor() == Exited(0)
 
 
+@pytest.mark.slow
 async def test_go_finds_a_granted_directory_after_the_channel_descriptor(node, go_program, tmp_path):
     (tmp_path / "greeting").write_text("hello\n")
     process = await spawn(

@@ -11,6 +11,8 @@ from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.blobs.local_files import scan
 from wetware.services.channels import Channel
 
+pytestmark = pytest.mark.slow
+
 ROOMY = Limits(memory=1 << 30)
 
 

@@ -14,7 +14,7 @@ from tiny_wheels import make_wheel
 from guests import build as guests
 from wetware.process.reasons import Exited
 
-pytestmark = pytest.mark.timeout(600)  # the first Python program builds the interpreter
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]  # the first Python program builds the interpreter
 
 SRC = Path(__file__).parent.parent.parent / "src"
 

@@ -470,6 +470,7 @@ async def test_node_options_set_the_compilation_allowance(c_program, monkeypatch
             Node(**wrong)
 
 
+@pytest.mark.slow
 async def test_abandoned_compilation_is_cancelled(world):
     _, view = await world.root()
     compiler = world.node._parts[3].compiler

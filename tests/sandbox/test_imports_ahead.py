@@ -43,6 +43,7 @@ def test_import_list_of_an_untrusted_archive_is_validated():
             names_in(content)
 
 
+@pytest.mark.slow
 class TestInside:
     pytestmark = PYTHON_GUESTS
 

@@ -7,7 +7,7 @@ from tiny_wheels import make_wheel
 from wetware.errors import ClosedError, LocalError
 from wetware.wasm.engine import wat_to_wasm
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 SOURCE = """
 import importlib.metadata, shapes

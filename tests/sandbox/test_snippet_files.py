@@ -8,7 +8,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Dir, Limits
 from wetware.process.reasons import Exited, Limit
 
-pytestmark = PYTHON_GUESTS
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow]
 
 WRITES = """
 import gzip

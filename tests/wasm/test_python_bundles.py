@@ -16,6 +16,8 @@ from wetware.wasm.python.bundle import MAX_BYTES, BundleError, bundle, collect, 
 from wetware.wasm.python.declared import declared
 from wetware.wasm.python.wheels import NativeCodeError, merge, read_wheel
 
+pytestmark = pytest.mark.slow
+
 TINY = {"tiny/__init__.py": "def answer(): return 42\n", "tiny/data.txt": "data"}
 
 
