@@ -2,23 +2,40 @@
 
     python wasi_compiler.py cc|c++ ARGUMENTS
 
-Compilation is passed through. zig cannot link a shared library for WASI, so this wrapper does, leaving
-undefined symbols for the interpreter to resolve.
+Compilation is passed through, with the flags that every module and the support library must share. zig cannot
+link a shared library for WASI, so this wrapper does. It leaves undefined symbols for the interpreter.
 """
 
 from __future__ import annotations
 
-import subprocess
+import os
 import sys
+from importlib.util import find_spec
+from pathlib import Path
 
-ZIG = [sys.executable, "-m", "ziglang"]
-TARGET = ["-target", "wasm32-wasi", "-fPIC", "-D_WASI_EMULATED_SIGNAL", "-D_WASI_EMULATED_GETPID"]
-TARGET += ["-D_WASI_EMULATED_PROCESS_CLOCKS"]
-# The inline namespace of libc++ in the interpreter's support library (`support.py`).
+TARGET = ["-target", "wasm32-wasi", "-fPIC", "-msimd128", "-g0"]
+TARGET += ["-D_WASI_EMULATED_SIGNAL", "-D_WASI_EMULATED_GETPID", "-D_WASI_EMULATED_PROCESS_CLOCKS"]
+# C++ exceptions and setjmp, in the standard encoding. C needs these too: <setjmp.h> is an error without them.
+TARGET += ["-fwasm-exceptions", "-mexception-handling", "-mreference-types"]
+TARGET += ["-mllvm", "-wasm-use-legacy-eh=false", "-mllvm", "-wasm-enable-sjlj"]
+# libc++ is configured as in Emscripten, because the index's wheels use the same support library.
+# With another ABI version, the names would still match, but `std::string` would have another layout.
 CXX = ["-Wno-macro-redefined", "-U_LIBCPP_ABI_NAMESPACE", "-D_LIBCPP_ABI_NAMESPACE=__2"]
+CXX += ["-U_LIBCPP_ABI_VERSION", "-D_LIBCPP_ABI_VERSION=2"]
+# `std::mutex` and `std::ifstream`. The interpreter's pthread functions assume a single thread.
+CXX += ["-U_LIBCPP_HAS_THREADS", "-D_LIBCPP_HAS_THREADS=1", "-D_LIBCPP_HAS_THREAD_API_PTHREAD=1"]
+CXX += ["-U_LIBCPP_HAS_FILESYSTEM", "-D_LIBCPP_HAS_FILESYSTEM=1"]
 LINK = ["wasm-ld", "-shared", "--experimental-pic", "--unresolved-symbols=import-dynamic", "--strip-all"]
 LINK += ["-Bsymbolic"]
 WITH_VALUE = frozenset({"-o", "-soname", "-h", "-rpath", "-L", "-z"})
+
+
+def zig_binary() -> Path:
+    """Return the path of the zig executable. Running it directly saves a Python start-up for each file."""
+    found = find_spec("ziglang")
+    if found is None or found.origin is None:
+        sys.exit("ziglang is not installed: pip install ziglang")
+    return Path(found.origin).with_name("zig")
 
 
 def link(arguments: list[str]) -> list[str]:
@@ -35,15 +52,17 @@ def link(arguments: list[str]) -> list[str]:
     return [*files, "-o", output]
 
 
-def main() -> int:
-    """Compile or link, and return the exit code."""
+def main() -> None:
+    """Replace this process with the compiler or the linker."""
     language, *arguments = sys.argv[1:]
     if "-shared" in arguments and "-c" not in arguments:
-        command = [*ZIG, *LINK, *link(arguments)]
+        command = [*LINK, *link(arguments)]
     else:
-        command = [*ZIG, language, *TARGET, *(CXX if language == "c++" else []), *arguments]
-    return subprocess.run(command, check=False).returncode
+        # `-g0` comes again at the end, because build systems add `-g`, which doubles the compile time.
+        command = [language, *TARGET, *(CXX if language == "c++" else []), *arguments, "-g0"]
+    zig = zig_binary()
+    os.execv(zig, [str(zig), *command])  # noqa: S606 - no shell is wanted
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()
