@@ -8,7 +8,7 @@ from cluster_of_nodes import CAP, until
 from programs_of_nodes import Program
 from tenant_cluster import SLEEPER, TENANT, tenant_cluster
 
-from wetware import connect, exported, leash
+from wetware import Limits, connect, exported, leash
 from wetware.capnp import release
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc import vat
@@ -17,6 +17,7 @@ from wetware.capnp.server_base import ServerBase
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.host.handoffs import _class_allows_handoff
+from wetware.process.reasons import Exited
 from wetware.schema.capstore_capnp import CapStore, CapStore_Server
 from wetware.schema.process_capnp import Process
 from wetware.services.channels.server import new_channel
@@ -105,6 +106,25 @@ async def test_object_of_a_program_is_handed_off(cluster):
         pass
     assert await works(cap)
     assert list(program.kept) == ["probe"]
+
+
+@pytest.mark.slow
+async def test_unmodified_go_guests_call_each_other_after_the_giver_disconnects(cluster, go_module):
+    program = go_module("tests/guests/go/sessions")
+    options = {"stdout": "capture", "stderr": "capture", "limits": Limits(memory=1 << 30)}
+    provider = await cluster.nodes[0].spawn(program, args=["provide"], **options)
+    async with passed(cluster, await provider.capability()) as cap:
+        # This guest calls the capability in a loop until a call fails.
+        poller = await cluster.nodes[1].spawn(
+            program, args=["attenuate", "child"], capabilities={"given": cap}, **options
+        )
+    caller = await cluster.nodes[1].spawn(
+        program, args=["calls", "20"], capabilities={"echo": cap}, **options
+    )
+    assert await caller.monitor() == Exited(0), await caller.stderr.read()
+    assert poller.reason is None
+    cluster.clusters[0].use_policy(cluster.policy(ada=DENIED))
+    assert (await poller.stdout.read()).endswith(b"child revoked\n")
 
 
 async def test_revoking_the_first_giver_revokes_a_chain_of_handoffs(tmp_path):
