@@ -3,19 +3,23 @@
     python native/data_package.py [FOLDER]      # writes the wheel into FOLDER, by default dist/
 
 Wheels that are already in FOLDER/data are reused. Building the pandas wheel takes eight minutes
-(`pandas_wheel.py`), and precompiling takes four. regex is included for nltk.
+(`build.py`), and precompiling takes four. regex is included for nltk.
 """
 
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import platform
-import subprocess
 import sys
 import tempfile
 import zipfile
 from importlib.metadata import version
 from pathlib import Path
+
+from builder.recipe import read_recipes, with_dependencies
+from builder.steps import build, wheels_of
+from builder.workspace import Workspace
 
 from wetware.wasm.component.linkage import ComponentLinkage
 from wetware.wasm.engine import Engine
@@ -26,11 +30,9 @@ from wetware.wasm.python.data_package import CODE, CONSTRAINTS, NAME, WHEELS
 from wetware.wasm.python.interpreter_files import write_linked
 from wetware.wasm.python.own_interpreter import libraries_in
 from wetware.wasm.python.packaged import compile_into
-from wetware.wasm.python.wheels import PYTHON, read_wheel
+from wetware.wasm.python.wheels import read_wheel
 
 HERE = Path(__file__).parent
-BUILT = ("pandas", "regex")
-FETCHED = ("numpy>=2.6.0rc1", "pydantic-core")
 EPOCH = (1980, 1, 1, 0, 0, 0)
 
 
@@ -41,33 +43,11 @@ def say(line: str) -> None:
 
 def gather_wheels(folder: Path) -> list[Path]:
     """Return the wheels with native code, building or fetching the missing ones."""
-    folder.mkdir(parents=True, exist_ok=True)
-    for name in BUILT:
-        if not any(folder.glob(f"{name}-*.whl")):
-            subprocess.run([sys.executable, HERE / f"{name}_wheel.py", folder], check=True)
-    target = [
-        "--platform",
-        "pyemscripten_2026_0_wasm32",
-        "--python-version",
-        PYTHON,
-        "--only-binary",
-        ":all:",
-    ]
-    for name in FETCHED:
-        if not any(folder.glob(f"{name.partition('>')[0].replace('-', '_')}-*.whl")):
-            say(f"fetching {name}")
-            pip = [
-                sys.executable,
-                "-m",
-                "pip",
-                "-q",
-                "--disable-pip-version-check",
-                "download",
-                "--no-deps",
-                "--pre",
-            ]
-            subprocess.run([*pip, *target, "-d", folder, name], check=True)
-    return sorted(folder.glob("*.whl"))
+    recipes, workspace = read_recipes(), dataclasses.replace(Workspace.from_environment(), wheels=folder)
+    chosen = with_dependencies([name for name in recipes if recipes[name].group == "data"], recipes)
+    for recipe in chosen:
+        build(recipe, recipes, workspace)
+    return [path for recipe in chosen for path in wheels_of(recipe, workspace)]
 
 
 async def interpreter() -> Path:

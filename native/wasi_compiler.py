@@ -41,14 +41,17 @@ def zig_binary() -> Path:
 def link(arguments: list[str]) -> list[str]:
     """Return the linker's arguments: only the files, because the given options are for other systems."""
     files, output = [], "a.out"
+    folders = [Path(word[2:]) for word in arguments if word.startswith("-L")]
     words = iter([part for word in arguments for part in word.removeprefix("-Wl,").split(",")])
     for word in words:
         if word == "-o":
             output = next(words)
         elif word in WITH_VALUE:
             next(words)
-        elif word.endswith((".o", ".a")):
+        elif word.endswith((".o", ".a", "-whole-archive")):
             files.append(word)
+        elif word.startswith("-l"):  # a library that is in no folder, like libm, is part of the interpreter
+            files += [str(path) for folder in folders if (path := folder / f"lib{word[2:]}.a").exists()][:1]
     return [*files, "-o", output]
 
 

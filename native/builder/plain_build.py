@@ -1,0 +1,102 @@
+"""Builds recipes of the kind `sources`: it writes a ninja file from their lists of C and C++ files."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from builder.system import BuildError, files_in, mirror, write_if_changed
+
+if TYPE_CHECKING:
+    from builder.recipe import Target
+    from builder.workspace import Tree
+
+MODULE_SUFFIX = ".cpython-314-wasm32-wasi.so"
+CXX_SUFFIXES = frozenset({".cc", ".cpp", ".cxx"})
+RULES = """\
+rule compile
+  command = $toolchain/$compiler $flags -MD -MF $out.d -c $in -o $out
+  depfile = $out.d
+  deps = gcc
+  description = $in
+rule archive
+  command = rm -f $out && $toolchain/ar qcsD $out @$out.rsp
+  rspfile = $out.rsp
+  rspfile_content = $in
+  description = $out
+rule link
+  command = $toolchain/cc -shared $in -o $out
+  description = $out
+"""
+
+
+def _escape(path: object) -> str:
+    return re.sub(r"[$ :]", r"$\g<0>", str(path))
+
+
+def _compile(tree: Tree, target: Target, lines: list[str]) -> list[str]:
+    """Append the ninja statements that compile a target's sources, and return the object files."""
+    excluded = {path for pattern in target.exclude for path in tree.matching(pattern)}
+    sources = dict.fromkeys(path for pattern in target.sources for path in tree.matching(pattern))
+    # Hidden symbols let the linker drop unused code, and keep equal names in two modules apart.
+    common = {cxx: ["-fvisibility=hidden", *tree.flags(cxx=cxx)] for cxx in (False, True)}
+    include, own = tree.include_flags(target.include), [tree.expand(flag) for flag in target.flags]
+    objects = []
+    for path in sources:
+        if path not in excluded:
+            cxx = path.suffix in CXX_SUFFIXES
+            objects.append(_escape(f"objects/{target.name}/{path.relative_to(tree.source)}.o"))
+            lines.append(f"build {objects[-1]}: compile {_escape(path)}")
+            lines.append(f"  compiler = {'c++' if cxx else 'cc'}")
+            lines.append(f"  flags = {shlex.join([*include, *common[cxx], *own]).replace('$', '$$')}")
+    return objects
+
+
+def _archive(tree: Tree, name: str) -> str:
+    """Return the path of a library of this recipe, or of one in the prefix."""
+    if any(library.name == name for library in tree.recipe.library):
+        return f"lib{name}.a"
+    path = tree.workspace.prefix / "lib" / f"lib{name}.a"
+    if not path.exists():
+        raise BuildError(
+            f"recipe {tree.recipe.name}: the library {name!r} is missing; add its recipe to needs"
+        )
+    return _escape(path)
+
+
+def _selected(tree: Tree, table: dict[str, str], base: str = ".") -> dict[str, Path]:
+    """Resolve a table of glob patterns and destination folders to files, by their destinations."""
+    files = {}
+    for pattern, folder in table.items():
+        for path in tree.matching(pattern):
+            found = files_in(path) if path.is_dir() else {"": path}
+            files |= {Path(base, folder, path.name, name).as_posix(): file for name, file in found.items()}
+    return files
+
+
+def build_sources(tree: Tree) -> None:
+    """Compile the recipe's libraries into the prefix, and its modules into the tree's `install`."""
+    recipe, workspace = tree.recipe, tree.workspace
+    lines = [f"toolchain = {shlex.quote(str(workspace.toolchain)).replace('$', '$$')}", RULES]
+    for library in recipe.library:
+        objects = _compile(tree, library, lines)
+        lines.append(f"build lib{library.name}.a: archive {' '.join(objects)}")
+    for module in recipe.module:
+        inputs = [*_compile(tree, module, lines), *(_archive(tree, name) for name in module.libraries)]
+        lines.append(f"build {module.name}.so: link {' '.join(inputs)}")
+    write_if_changed(tree.build / "build.ninja", "\n".join(lines) + "\n")
+    tree.ninja()
+
+    public = [library for library in recipe.library if not library.private]
+    shared = {f"lib/lib{library.name}.a": tree.build / f"lib{library.name}.a" for library in public}
+    mirror(shared | _selected(tree, recipe.headers, "include"), workspace.prefix, tree.root / "prefix.files")
+    for library in public:
+        names = [library.name, *library.libraries]
+        workspace.write_pkg_config(library.name, recipe.version, workspace.prefix / "include", names)
+    modules = {
+        module.name.replace(".", "/") + MODULE_SUFFIX: tree.build / f"{module.name}.so"
+        for module in recipe.module
+    }
+    mirror(_selected(tree, recipe.files) | modules, tree.install, tree.root / "install.files")
