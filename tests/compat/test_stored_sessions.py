@@ -14,8 +14,9 @@ import pytest
 from wetware.sandbox.snapshots.kept_sessions import KeptSessions
 from wetware.services.blobs.store import BlobStore, Stored
 from wetware.wasm.limits import Limits
-from wetware.wasm.python.session_format import decode
+from wetware.wasm.python.session_format import PROTOCOL_VERSION, decode, encode
 from wetware.wasm.wasi2.interfaces import INTERFACES
+from wetware.work.core.functions import RUNTIME
 
 WRITTEN = sorted(Path(__file__).parent.glob("session_v*"))
 TODAY = Path(__file__).parents[2] / "src/wetware/guest/runner/guest.wit"
@@ -36,6 +37,14 @@ def test_old_session_has_the_same_description(written):
     assert found.limits == Limits(cpu=expected["cpu"])
     shown = [[file.path, text_of(file.content)] for file in found.files]
     assert sorted(shown) == expected["files"]
+    assert json.loads(encode(found)) == json.loads(content)  # so the old version can still resume it
+
+
+def test_old_nodes_refuse_an_interpreter_that_imports_new_host_functions(written):
+    before, today = (dict(FUNCTION.findall(path.read_text())) for path in (written / "guest.wit", TODAY))
+    old_version = json.loads((written / "session.json").read_text())["speaks"]
+    assert today.keys() <= before.keys() or old_version < PROTOCOL_VERSION
+    assert RUNTIME >= PROTOCOL_VERSION
 
 
 def text_of(content):

@@ -249,6 +249,7 @@ class SessionStore:
             clock=state.clock,
             cpu_ns=state.cpu_ns,
             limits=limits,
+            protocol=state.protocol,
         )
         files = {
             layout.DESCRIPTION: _memory_file(layout.encode(description)),
@@ -352,6 +353,7 @@ def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limit
         clock=found.clock,
         cpu_ns=found.cpu_ns,
         source=files.file(layout.PROGRAM),
+        protocol=found.protocol,
     )
     return state, found.limits
 

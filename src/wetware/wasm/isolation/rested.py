@@ -132,4 +132,5 @@ class WorkerSnapshot:
             clock=found.clock,
             cpu_ns=found.cpu_ns,
             source=None if start is None else start.source,
+            protocol=layout.PROTOCOL_VERSION if start is None else start.protocol,
         )

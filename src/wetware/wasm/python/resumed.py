@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from wetware.wasm.python.program import PythonProgram
+from wetware.wasm.python.session_format import PROTOCOL_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -39,6 +40,7 @@ class State:
         clock: Its monotonic clock, in nanoseconds.
         cpu_ns: The CPU time that it has used, in nanoseconds.
         source: The file with the program, if that came with the state.
+        protocol: The `PROTOCOL_VERSION` of its interpreter.
     """
 
     program: PythonProgram
@@ -48,6 +50,7 @@ class State:
     clock: int
     cpu_ns: int
     source: HeldFile | None = None
+    protocol: int = PROTOCOL_VERSION
 
 
 class _Capture:
@@ -105,6 +108,7 @@ class IdleProcessCapture:
             clock=self._clock,
             cpu_ns=self._cpu_ns,
             source=None if before is None else before.source,
+            protocol=PROTOCOL_VERSION if before is None else before.protocol,
         )
 
 

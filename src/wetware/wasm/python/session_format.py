@@ -12,7 +12,12 @@ Invariants:
 1. A description is untrusted, and is fully validated before use. A valid one refers to no page outside the
    memory or the blob's files.
 2. `VERSION` is the version of this format. `PROTOCOL_VERSION` is that of the protocol between interpreter and
-   host (`guest/runner/guest.wit`, `guest/snippets.py`); a saved interpreter keeps the one it was built with.
+   host (`guest/runner/guest.wit`, `guest/snippets.py`). Raise it once per release in which the interpreter
+   needs anything new from its host. A node refuses a session with a higher version than its own.
+3. A session records the version that its interpreter was built with, whichever node saves it. So older nodes
+   can still resume their own sessions and durable functions after a newer node has run them.
+4. Durable functions that start with a new interpreter are hidden from older nodes by `RUNTIME`
+   (`work/core/functions.py`), which must be raised together with `PROTOCOL_VERSION`.
 """
 
 from __future__ import annotations
@@ -46,7 +51,7 @@ __all__ = [
 ]
 
 VERSION: Final = 1
-PROTOCOL_VERSION: Final = 1
+PROTOCOL_VERSION: Final = 2
 DESCRIPTION: Final = "session.json"
 PROGRAM: Final = "program"
 COMPONENT: Final = "interpreter.wasm"
@@ -85,6 +90,7 @@ class Description:
         clock: Its monotonic clock, in nanoseconds.
         cpu_ns: The CPU time that it has used, in nanoseconds.
         limits: Its limits.
+        protocol: The `PROTOCOL_VERSION` of its interpreter.
     """
 
     name: str
@@ -94,6 +100,7 @@ class Description:
     clock: int
     cpu_ns: int
     limits: Limits
+    protocol: int = PROTOCOL_VERSION
 
 
 def pages_file(number: int) -> str:
@@ -106,7 +113,7 @@ def encode(description: Description) -> bytes:
     return json.dumps(
         {
             "version": VERSION,
-            "speaks": PROTOCOL_VERSION,
+            "speaks": description.protocol,
             "name": description.name,
             "memory": description.memory,
             "pages": [list(run) for run in description.pages],
@@ -162,6 +169,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
             clock=_number(found["clock"]),
             cpu_ns=_number(found["cpu_ns"]),
             limits=_limits(found["limits"]),
+            protocol=speaks,
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
         raise InvalidSessionError(f"this is not a saved session, or it is corrupt ({error})") from None
