@@ -2,7 +2,7 @@
 
 from guests_fixtures import PYTHON_GUESTS
 
-from wetware.agents.session import Session, told
+from wetware.agents.session import Session, format_result
 
 pytestmark = PYTHON_GUESTS
 
@@ -13,14 +13,14 @@ def test_exit_restarts_the_interpreter_with_its_tools():
 
     with Session() as session:
         session.define({"double": double})
-        assert "restarted" in told(session.run("x = 1\nraise SystemExit"))
-        assert told(session.run("double(2), 'x' in globals()")) == "[4, False]"
+        assert "restarted" in format_result(session.run("x = 1\nraise SystemExit"))
+        assert format_result(session.run("double(2), 'x' in globals()")) == "[4, False]"
 
 
 def test_limit_is_reported_after_other_errors_and_long_output_is_truncated():
     source = "import sys\nprint('x' * 200_000)\nprint('old', file=sys.stderr)\nwhile True: pass"
     with Session() as session:
-        assert "deadline" in told(session.run(source, timeout=0.3))
-        text = told(session.run("print('x' * 200_000)"))
+        assert "deadline" in format_result(session.run(source, timeout=0.3))
+        text = format_result(session.run("print('x' * 200_000)"))
     assert "characters omitted" in text
     assert len(text) < 51_000

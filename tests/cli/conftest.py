@@ -14,12 +14,12 @@ def ww():
     The note about a slow compilation is removed from stderr, because it appears only on slow machines.
     """
 
-    def run(*arguments, env=None, **options):
+    def run(*arguments, env=None, timeout=60, **options):
         done = subprocess.run(
             [sys.executable, "-c", START, *map(str, arguments)],
             env=environment(**(env or {})),
             capture_output=True,
-            timeout=60,
+            timeout=timeout,
             check=False,
             **options,
         )

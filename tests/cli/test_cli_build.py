@@ -162,7 +162,7 @@ def test_c_files_in_a_folder_build_into_one_program(ww, zig, tmp_path):
 @pytest.mark.nightly  # zig builds its standard library
 def test_zig_source_builds_and_runs(ww, zig, tmp_path):
     (tmp_path / "main.zig").write_text("pub fn main() u8 { return 5; }\n")
-    done = ww("build", "main.zig", cwd=tmp_path)
+    done = ww("build", "main.zig", cwd=tmp_path, timeout=1200)
     assert done.returncode == 0, done.stderr
     assert ww("run", tmp_path / "main.wasm").returncode == 5
 

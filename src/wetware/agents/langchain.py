@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Unpack
 
 from langchain_core.tools import BaseTool, StructuredTool
 
-from wetware.agents.session import Session, told
+from wetware.agents.session import Session, format_result
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -61,7 +61,7 @@ def python_tool(
         description += f" It may call {', '.join(functions)}."
 
     def run(source: str) -> str:
-        return told(session.run(source))
+        return format_result(session.run(source))
 
     async def run_async(source: str) -> str:
         return await asyncio.to_thread(run, source)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
 
-__all__ = ["Session", "failure", "shortened", "told"]
+__all__ = ["Session", "failure", "format_result", "shortened", "told"]
 
 MAX_PROMPT_CHARACTERS: Final = 50_000
 _CALL: Final = "_call_tool"
@@ -138,8 +138,11 @@ def failure(result: Result) -> str:
     return f"{result.stderr.rstrip()}\n{'' if explained else result.reason}".strip()
 
 
-def told(result: Result, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
+def format_result(result: Result, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
     """Describe a result for a model: output, errors and value, cut to about `max_length` characters."""
     value = result.value_repr if result.value is None else repr(result.value)
     parts = [part for part in (result.stdout.rstrip(), failure(result), value.rstrip()) if part]
     return "\n".join(shortened(part, max_length // len(parts)) for part in parts)
+
+
+told = format_result  # the former name
