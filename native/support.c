@@ -50,3 +50,7 @@ int __fpclassifyl(long double number) {
   if (exponent == 0x7fff) return fraction ? 0 : 1; /* FP_NAN, FP_INFINITE */
   return 4;                                        /* FP_NORMAL */
 }
+
+/* A process never forks, and thread-local objects are shared by all threads and live until the process ends. */
+int pthread_atfork(void (*prepare)(void), void (*parent)(void), void (*child)(void)) { return 0; }
+int __cxa_thread_atexit(void (*destructor)(void *), void *object, void *library) { return 0; }

@@ -69,21 +69,20 @@ def compile_c(source, *flags):
     return target
 
 
-def python_extension(name):
-    """The path of `extension/NAME.c` as a shared library, which is linked into an interpreter for Python."""
-    source = HERE / "extension" / f"{name}.c"
+def python_extension(name, *flags):
+    """The path of `extension/NAME.c` or `.cpp` as a shared library, for a Python interpreter."""
+    (source,) = (HERE / "extension").glob(f"{name}.c*")
     try:
         version = metadata.version("ziglang")
     except metadata.PackageNotFoundError:
         raise ToolchainMissing("no C compiler for WebAssembly: pip install ziglang") from None
-    target = _target(source, "zig extension", version)
+    wrapper = HERE.parent.parent / "native" / "wasi_compiler.py"
+    target = _target(source, "zig extension", version, wrapper.read_text(), *flags)
     if not target.exists():
-        zig = [sys.executable, "-m", "ziglang"]
+        compiler = [sys.executable, str(wrapper), "cc" if source.suffix == ".c" else "c++"]
         compiled = target.with_suffix(".o")
-        _build(compiled, [*zig, "cc", "-target", "wasm32-wasi", "-O2", "-fPIC", "-c", str(source)], {})
-        # what it takes of Python is there when it is linked with that
-        options = ["-shared", "--experimental-pic", "--strip-all", "--unresolved-symbols=import-dynamic"]
-        _build(target, [*zig, "wasm-ld", *options, str(compiled)], {})
+        _build(compiled, [*compiler, "-O1", *flags, "-c", str(source)], {})
+        _build(target, [*compiler, "-shared", str(compiled)], {})
     return target
 
 

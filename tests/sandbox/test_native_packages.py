@@ -50,15 +50,50 @@ async def test_native_exception_traps_only_that_snippet(node, tmp_path):
     result = await node.run("import throwing._fast", packages=["throwing", tmp_path])
     assert result.reason.kind == "trapped"
     assert "native module throwing/_fast.cpython-314-wasm32-wasi.so" in str(result.reason)
-    assert "C++ exception St9bad_alloc" in result.stderr
+    assert "uncaught C++ exception St9bad_alloc" in str(result.reason)
     assert (await node.run("1 + 1")).value == 2
     async with node.interpreter(packages=["throwing", tmp_path]) as python:
         await python.run("x = 1")
         result = await python.run("import throwing._fast")
-        assert "native module throwing/_fast" in str(result.reason)
-        assert "C++ exception St9bad_alloc" in result.stderr
+        assert "St9bad_alloc, in the native module throwing/_fast" in str(result.reason)
         with pytest.raises(ClosedError, match=r"throwing/_fast.* make another one"):
             await python.run("x")
+
+
+def throwing_wheel(folder, module):
+    files = {"_throwing.cpython-314-wasm32-wasi.so": module.read_bytes()}
+    make_wheel(folder, "cxx", files=files, tag="cp314-cp314-wasi_0_0_0_wasm32")
+    return ["cxx", folder]
+
+
+async def test_exceptions_longjmp_and_weak_symbols_work_in_native_code(node, tmp_path, python_extension):
+    expected = {
+        "own": "own error",
+        "library": "logic: stoi: no conversion",
+        "memory": "std::bad_alloc",
+        "stored": "stored error",
+        "longjmp": "5",
+        "weak": "null",
+    }
+    packages = throwing_wheel(tmp_path, python_extension("_throwing"))
+    source = f"import _throwing\n{{what: _throwing.caught(what) for what in {list(expected)}}}"
+    for more in ({}, {"isolation": "process"}):
+        assert (await node.run(source, packages=packages, **more)).value == expected, more
+        # A destructor throws and catches a double on the way, which must not be reported instead.
+        result = await node.run("import _throwing; _throwing.uncaught('own')", packages=packages, **more)
+        assert "uncaught C++ exception 8OwnError" in str(result.reason), more
+    async with node.interpreter(packages=packages) as python:
+        await python.run(source)
+        saved = await python.save()
+    async with node.interpreter(start=saved) as python:
+        assert (await python.run(source)).value == expected
+
+
+@pytest.mark.nightly
+async def test_streams_are_linked_for_a_module_that_needs_them(node, tmp_path, python_extension):
+    packages = throwing_wheel(tmp_path, python_extension("_throwing", "-DSTREAMS"))
+    result = await node.run("import _throwing; _throwing.caught('streams')", packages=packages)
+    assert result.value == "1.5 ff"
 
 
 async def test_unresolved_symbol_is_named_in_the_error(node, tmp_path):

@@ -8,8 +8,9 @@ import pytest
 from wetware.errors import LocalError
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking.adapters import adapt_functions
-from wetware.wasm.linking.exceptions import remove_exceptions
-from wetware.wasm.linking.layout import Interpreter, Layout
+from wetware.wasm.linking.exceptions import convert_legacy_exceptions
+from wetware.wasm.linking.layout import Interpreter, Layout, is_needed
+from wetware.wasm.linking.setup import places_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.starting import BEGIN, begin_without_clearing
 from wetware.wasm.linking.units import units_of
@@ -29,33 +30,6 @@ def compiles(found):
         engine.compile(found.encoded()).close()
     finally:
         engine.close()
-
-
-def test_exception_handlers_are_rewritten_to_plain_blocks():
-    """Blocks keep their depth, catch clauses are removed, and a throw ends the program."""
-    text = """(import "env" "__cpp_exception" (tag $e (param i32)))
-      (func (export "f") (param i32) (result i32)
-        block $out (result i32)
-          try $t (result i32)
-            local.get 0 if i32.const 1 throw $e end
-            i32.const 5 local.get 0 br_if $out drop try nop delegate $t i32.const 2
-          catch $e
-            drop block try rethrow 2 catch_all end end i32.const 4
-          catch_all
-            loop br 0 end i32.const 3
-          end
-        end)"""
-    found = library(text)
-    remove_exceptions(found)
-    compiles(found)
-    expected = """(func (param i32) (result i32)
-        block $out (result i32)
-          block (result i32)
-            local.get 0 if i32.const 1 unreachable end
-            i32.const 5 local.get 0 br_if $out drop block nop end i32.const 2
-          end
-        end)"""
-    assert found.bodies[0] == library(expected).bodies[0]
 
 
 def words(*numbers):
@@ -104,11 +78,44 @@ def test_unresolved_symbol_is_reported():
         Layout(interpreter, [library('(import "env" "unknown" (func))')])
 
 
+def empty_interpreter():
+    return Interpreter(library("", name="interpreter"), {}, {}, 65536, 10)
+
+
+def test_libraries_share_named_tags_but_not_private_ones():
+    defining = library('(tag (export "error") (param i32)) (tag (param f64))')
+    importing = library('(import "env" "error" (tag (param i32))) (tag (param f64))', name="/two.so")
+    layout = Layout(empty_interpreter(), [defining, importing])
+    assert defining.imports[0][:2] == importing.imports[0][:2]
+    assert defining.imports[1][:2] != importing.imports[1][:2]
+    places = SharedLibrary.read("places", places_module(layout, 0))
+    assert places.exports.keys() >= {each.name for each in (*defining.imports, *importing.imports)}
+    compiles(defining)
+    conflicting = [library('(tag (export "error"))'), library('(import "env" "error" (tag (param i32)))')]
+    with pytest.raises(UnlinkableError, match="its tag error has another type"):
+        Layout(empty_interpreter(), conflicting)
+
+
+def test_optional_library_is_needed_only_for_symbols_that_are_otherwise_missing():
+    optional = library('(func (export "stream")) (func (export "string"))', name="libcxx")
+    support = library('(func (export "string"))', name="support")
+    for text, needed in (
+        ('(import "env" "stream" (func))', True),
+        ('(import "env" "string" (func))', False),
+        ('(import "env" "stream" (func)) (func (export "stream"))', False),
+    ):
+        assert is_needed(optional, empty_interpreter(), [support, library(text)]) == needed
+
+
 @pytest.mark.parametrize(
     ("text", "says"),
     [
         ('(data "passive")', "unsupported kind of data segment"),
         ("(memory 1)", "section with id 5"),
+        ("(tag (type 3))", "type 3 does not exist"),
+        ('(import "env" "f" (func (type 3)))', "type 3 does not exist"),
+        (f"{BASES} (elem (global.get 1) func 4)", "function 4 does not exist"),
+        ('(export "f" (func 4))', "export f does not exist"),
         (f'{BASES} (data (global.get 0) "too long")', "data exceeds its declared memory size"),
         (f'{BASES} (data (global.get 1) "")', "offset is not constant"),
     ],
@@ -121,6 +128,7 @@ def test_unsupported_modules_are_refused(text, says):
 def test_corrupted_library_raises_a_library_error():
     """For any truncation or wrong byte, linking either succeeds or raises a library error."""
     text = f"""{BASES} {MEMORY} (data (global.get 0) "data") (start $f) (func $f (export "PyInit_fast"))
+      (tag $e (param i32)) (func try try i32.const 1 throw $e delegate 0 catch $e rethrow 0 end)
       (elem (global.get 1) func $f) (func (export "__wasm_apply_data_relocs")
         (i32.store (global.get 0) (i32.add (global.get 1) (i32.const 0))))"""
     whole = wat_to_wasm(f"(module (@dylink.0 (mem-info (memory 4 2) (table 1 0))) {text})".encode())
@@ -129,13 +137,30 @@ def test_corrupted_library_raises_a_library_error():
         for damaged in (whole[:at], whole[:at] + bytes([whole[at] ^ 0x55]) + whole[at + 1 :]):
             with suppress(LocalError):
                 found = SharedLibrary.read("/fast.so", damaged)
-                remove_exceptions(found)
+                convert_legacy_exceptions(found)
                 adapt_functions(found)
                 begin_without_clearing(found)
+                places_module(Layout(empty_interpreter(), [found]), 0)
                 found.encoded()
                 continue
             refused += 1
     assert refused > len(whole)
+
+
+def test_separate_units_can_share_tags_and_constants():
+    code = "(i32.store (i32.const 0) (i32.const 1)) " * 6000
+    text = f"""(component
+      (core module $places (memory 1) (func {code})
+        (tag (export "tag") (param i32)) (global (export "place") i32 (i32.const 1)))
+      (core module $code (import "places" "tag" (tag (param i32))) (import "places" "place" (global i32))
+        (memory 1) (func {code}))
+      (core instance $given (instantiate $places))
+      (core instance (instantiate $code (with "places" (instance $given)))))"""
+    units = units_of(wat_to_wasm(text.encode()))
+    assert len(units.modules) == 2
+    engine = Engine()
+    engine.compile_component(units.component).close()
+    engine.close()
 
 
 def test_only_large_modules_become_separate_units():

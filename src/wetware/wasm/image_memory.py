@@ -10,8 +10,10 @@ Invariants:
 2. A memory is reset after its process's exit has been reported (`tidy`), or at the latest before reuse. If
    `MAX_POOLED_MEMORIES` or more are in use, none is pooled. A pooled memory has at most `MAX_RESIDENT_BYTES`
    of private pages.
-3. A memory of at most `MAX_AUXILIARY_BYTES` is not an interpreter's, but was added by
-   `component/quick_calls.py`. It starts as zeros.
+3. The engine requests three kinds of memories, which `is_guest_memory` distinguishes by their initial size.
+   Only the interpreter's own memory starts from an image. The small one that `component/quick_calls.py` adds
+   starts as zeros. So does the engine's exception heap, which a store with native modules gets with size 0.
+   That heap grows on demand, counts towards the memory limit, and holds no state between calls.
 4. A process is initially charged `ESTIMATED_DIRTY_BYTES` of its image, and later the bytes that it has
    actually dirtied (`Fiber.recount`). The rest is shared by all processes.
 """
@@ -36,7 +38,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.memory_budget import MemoryBudget
 
-__all__ = ["ESTIMATED_DIRTY_BYTES", "ImageMemories", "MemoryCopy", "MemoryImage"]
+__all__ = ["ESTIMATED_DIRTY_BYTES", "ImageMemories", "MemoryCopy", "MemoryImage", "is_guest_memory"]
 
 ESTIMATED_DIRTY_BYTES: Final = 4 << 20
 """The number of image bytes that a process typically modifies. With an event loop, 3 MB were measured."""
@@ -67,6 +69,11 @@ _ZEROS: Final = ctypes.addressof(_zero_buffer)
 _writev: Final = ctypes.CDLL(None).process_vm_writev
 _writev.restype = ctypes.c_ssize_t
 _writev.argtypes = (ctypes.c_int, _size, ctypes.c_ulong, _size, ctypes.c_ulong, ctypes.c_ulong)
+
+
+def is_guest_memory(initial_size: int) -> bool:
+    """Return whether a memory that the engine requests is the interpreter's own (invariant 3)."""
+    return initial_size > MAX_AUXILIARY_BYTES
 
 
 class _LatestSnapshot:
@@ -352,7 +359,7 @@ class ImageMemories(Memories):
 
     def make(self, fiber: Any, size: int, reserved: int, guard: int) -> Any:
         """Like `Memories.make`, but the memory starts from the image of the fiber's program."""
-        if size <= MAX_AUXILIARY_BYTES:
+        if not is_guest_memory(size):
             return super().make(fiber, size, reserved, guard)
         program = cast("_Program", fiber.program)
         image = program.image_of(fiber)

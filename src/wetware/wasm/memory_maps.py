@@ -8,7 +8,8 @@ Invariants:
 
 1. The count is per OS process: all nodes in it share the limit.
 2. A process is charged the maximum that its program can need: two maps for its fiber's stack, and up to three
-   per memory. Measured: 4 for a program with one memory, and 202 for one with a hundred.
+   per memory. Measured: 4 for a program with one memory, and 202 for one with a hundred. The engine's heap
+   for exceptions counts as a memory.
 3. Some maps are left free for everything else: native code, threads, files and the allocator.
 """
 

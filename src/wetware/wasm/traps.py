@@ -8,7 +8,10 @@ from typing import Final
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
 
-__all__ = ["trap_reason"]
+__all__ = ["UNCAUGHT_EXCEPTION", "trap_reason"]
+
+UNCAUGHT_EXCEPTION: Final = "uncaught exception"
+"""The start of the message for a WebAssembly exception that nothing caught."""
 
 # wasmtime_trap_code_t -> message
 _TRAPS: Final = {
@@ -55,5 +58,7 @@ def trap_reason(trap: int, error: int) -> Trapped:
     last = text.strip().splitlines()[-1].strip() if text.strip() else "unknown trap"
     description = last.partition("wasm trap: ")[2]
     found = _TRAPS[_TRAP_CODES[description]] if description in _TRAP_CODES else last
+    if description.startswith(UNCAUGHT_EXCEPTION):
+        found = UNCAUGHT_EXCEPTION
     module = _NATIVE_MODULE.search(text)
     return Trapped(found if module is None else f"{found}, in the native module {module[1]}")

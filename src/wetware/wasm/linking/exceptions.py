@@ -1,109 +1,305 @@
-"""Removes legacy exception handling instructions, which the engine rejects, from a library.
+"""Converts a library's legacy exception instructions, which the engine rejects, to the standard ones.
 
-A `try` becomes a plain block, and a `throw` ends the program (`native/no_exceptions.c` says so on standard
-error). Nothing else changes.
+    try T            block T                          ;; the label of the `try`
+      body             block (result i32 [exnref])    ;; one per clause, the first clause innermost
+    catch tag            try_table T (catch[_ref] tag 0)
+      handler              body
+    end                  end
+                         br 1
+                       end
+                       [local.set $caught]            ;; if the handler has a `rethrow`
+                       handler
+                     end
 
-Source: the first form of WebAssembly's exception handling proposal (`proposals/exception-handling/legacy`).
+`delegate` becomes a `catch_all_ref` that branches to a block inside the target `try`, and throws again there.
+The new blocks change the nesting depth, so the label of every branch is renumbered.
+
+Source: both versions of WebAssembly's exception handling proposal (`proposals/exception-handling`).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.linking.shared_library import TAG
-from wetware.wasm.loading.binary import Buffer, Cursor
+from wetware.wasm.linking.shared_library import TAG, parameters_and_results
+from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
 from wetware.wasm.loading.instructions import GrowthFinder, skipping
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["remove_exceptions"]
+__all__ = ["convert_legacy_exceptions"]
 
-_UNREACHABLE, _BLOCK, _LOOP, _IF, _END = 0x00, 0x02, 0x03, 0x04, 0x0B
-_TRY, _CATCH, _THROW, _RETHROW, _DELEGATE, _CATCH_ALL = 0x06, 0x07, 0x08, 0x09, 0x18, 0x19
-_LEGACY_EXCEPTION_OPCODES: Final = frozenset((_TRY, _CATCH, _THROW, _RETHROW, _DELEGATE, _CATCH_ALL))
-_BLOCK_OPCODES: Final = frozenset((_BLOCK, _LOOP, _IF, _END))
+_BLOCK, _LOOP, _IF, _END, _BR, _BR_IF, _BR_TABLE = 0x02, 0x03, 0x04, 0x0B, 0x0C, 0x0D, 0x0E
+_TRY, _CATCH, _RETHROW, _DELEGATE, _CATCH_ALL, _TRY_TABLE = 0x06, 0x07, 0x09, 0x18, 0x19, 0x1F
+_THROW_REF, _LOCAL_GET, _LOCAL_SET, _EXNREF, _NO_RESULT = b"\x0a", b"\x20", b"\x21", b"\x69", b"\x40"
+_CATCH_ALL_REF: Final = b"\3"
+_CONTROL_OPCODES: Final = frozenset((_BLOCK, _LOOP, _IF, _END, _BR, _BR_IF))
+_UNCHANGED: Final = -1
 
 
-def remove_exceptions(library: SharedLibrary) -> None:
-    """Remove the exception instructions, and the imported tags that they refer to."""
-    if not any(each.kind == TAG for each in library.imports):
+@dataclass(slots=True)
+class _Block:
+    """A block of the original code.
+
+    Attributes:
+        opcode: The instruction that opens it.
+        type: Its block type, in binary form.
+        handler_depth: The number of handlers around it, which selects the local for its caught exception.
+        clauses: The tag that each clause of a `try` catches; None for `catch_all`.
+        clause: The index of the clause that is being read; -1 in the body.
+        rethrown: The indices of the clauses whose exception is thrown again.
+        delegate: The block to which a `try` delegates its exceptions.
+        is_delegated_to: Whether another `try` delegates to this block.
+        label, receiver: The depths of the new blocks that receive branches and delegated exceptions.
+    """
+
+    opcode: int
+    type: bytes = b""
+    handler_depth: int = 0
+    clauses: list[int | None] = field(default_factory=list)
+    clause: int = -1
+    rethrown: set[int] = field(default_factory=set)
+    delegate: _Block | None = None
+    is_delegated_to: bool = False
+    label: int = 0
+    receiver: int = 0
+
+
+class _Instruction(NamedTuple):
+    """A control instruction with the blocks that it refers to, or a run of unchanged instructions."""
+
+    opcode: int
+    blocks: Sequence[_Block] = ()
+    clause: int = 0
+    code: Buffer = b""
+
+
+def convert_legacy_exceptions(library: SharedLibrary) -> None:
+    """Rewrite the functions that use legacy exception handling.
+
+    Raises `MalformedModuleError` or `UnknownInstructionError` if the code is corrupt.
+    """
+    if not library.tags and not library.imported(TAG):
         return
-    library.imports = [each for each in library.imports if each.kind != TAG]
+    tags = library.tag_types()
     finder = GrowthFinder(steps=1 << 62)  # a library's size is already bounded
-    library.bodies = [_without_exceptions(body, finder) for body in library.bodies]
+    for index, body in enumerate(library.bodies):
+        cursor = Cursor(body, 0, len(body), f"a function of {library.name}")
+        groups, start = cursor.unsigned(), cursor.pos
+        first_free = len(parameters_and_results(library.types[library.functions[index]])[0])
+        for _ in range(groups):
+            first_free += cursor.unsigned()
+            cursor.byte()
+        declared = body[start : cursor.pos]
+        found = _first_try(Cursor(body, cursor.pos, len(body), f"a function of {library.name}"), finder)
+        if found == _TRY_TABLE:
+            return  # a library uses one encoding throughout, and scanning a large one takes seconds
+        if found == _TRY:
+            reader, writer = _Reader(library, len(tags), cursor, finder), _Writer(library, tags, first_free)
+            code = writer.write(reader.read(), reader.function)
+            added = leb(writer.added_locals) + _EXNREF if writer.added_locals else b""
+            library.bodies[index] = b"".join([leb(groups + bool(added)), declared, added, code])
 
 
-def _has_exceptions(body: Buffer, start: int, finder: GrowthFinder) -> bool:
-    run, cursor = skipping(frozenset()), Cursor(body, start, len(body), "a function")
+def _first_try(cursor: Cursor, finder: GrowthFinder) -> int | None:
+    """Return the opcode of the first `try` or `try_table`, or None if there is neither."""
+    ordinary = skipping(frozenset())
     while cursor.pos < cursor.end:
-        found = run.match(body, cursor.pos, cursor.end)
-        if found is not None:
+        if (found := ordinary.match(cursor.data, cursor.pos, cursor.end)) is not None:
             cursor.pos = found.end()
-        elif body[cursor.pos] in _LEGACY_EXCEPTION_OPCODES:
-            return True
+        elif (opcode := cursor.data[cursor.pos]) in (_TRY, _TRY_TABLE):
+            return opcode
         else:
             finder.skip_instruction(cursor)
-    return False
+    return None
 
 
-def _without_exceptions(body: Buffer, finder: GrowthFinder) -> Buffer:
-    cursor = Cursor(body, 0, len(body), "a function")
-    for _ in range(cursor.unsigned()):  # local variables
-        cursor.unsigned()
-        cursor.byte()
-    if not _has_exceptions(body, cursor.pos, finder):
-        return body
-    run = skipping(_BLOCK_OPCODES)
-    out: list[Buffer] = [body[: cursor.pos]]
-    blocks = [False]  # whether each open block is a `try`
-    left_out = 0  # the depth inside a removed handler, including its `try`
-    while cursor.pos < cursor.end:
-        start = cursor.pos
-        found = run.match(body, start, cursor.end)
-        if found is not None:
-            cursor.pos = found.end()
-            if not left_out:
-                out.append(body[start : cursor.pos])
-            continue
-        code = body[start]
-        if code not in _LEGACY_EXCEPTION_OPCODES and code not in _BLOCK_OPCODES:
-            finder.skip_instruction(cursor)
-            new = body[start : cursor.pos]
-        elif code in (_BLOCK, _LOOP, _IF, _TRY):
-            cursor.pos += 1
-            cursor.signed(33)  # the type
-            new = bytes([_BLOCK if code == _TRY else code]) + bytes(body[start + 1 : cursor.pos])
-            if left_out:
-                left_out += 1
-            else:
-                blocks.append(code == _TRY)
-        elif code in (_END, _DELEGATE):
-            cursor.pos += 1
-            if code == _DELEGATE:
-                cursor.unsigned()
-            new = bytes([_END])
-            if left_out:
-                left_out -= 1
-                continue  # the `try` has already been closed
-            if not blocks:
+class _Reader:
+    """Parses a function's control flow. A `try` can be written only once all its clauses are known."""
+
+    def __init__(self, library: SharedLibrary, tags: int, cursor: Cursor, finder: GrowthFinder) -> None:
+        self._types, self._tags, self._cursor, self._finder = library.types, tags, cursor, finder
+        self.function = _Block(_BLOCK)
+        self._open = [self.function]
+
+    def read(self) -> list[_Instruction]:
+        """Return the function's instructions, with blocks in place of label numbers."""
+        cursor, ordinary, instructions = self._cursor, skipping(_CONTROL_OPCODES), []
+        while cursor.pos < cursor.end:
+            if not self._open:
                 raise cursor.wrong("has an end instruction without a matching block")
-            blocks.pop()
-        elif code in (_CATCH, _CATCH_ALL):
-            cursor.pos += 1
-            if code == _CATCH:
-                cursor.unsigned()
-            if left_out:
-                continue  # a second handler, or one in a removed block
-            if not blocks.pop():
-                raise cursor.wrong("has a catch instruction outside a try block")
-            left_out, new = 1, bytes([_END])
-            out.append(new)
-            continue
-        else:  # an instruction that throws
-            cursor.pos += 1
-            cursor.unsigned()
-            new = bytes([_UNREACHABLE])
-        if not left_out:
-            out.append(new)
-    return b"".join(out)
+            start = cursor.pos
+            if (found := ordinary.match(cursor.data, start, cursor.end)) is not None:
+                cursor.pos = found.end()
+            elif (control := self._control(cursor.byte())) is not None:
+                instructions.append(control)
+                continue
+            else:
+                cursor.pos = start
+                self._finder.skip_instruction(cursor)
+            instructions.append(_Instruction(_UNCHANGED, code=cursor.data[start : cursor.pos]))
+        if self._open:
+            raise cursor.wrong("has a block without an end instruction")
+        return instructions
+
+    def _control(self, opcode: int) -> _Instruction | None:
+        """Read the operands of a control instruction. Return None for any other instruction."""
+        if opcode in (_BLOCK, _LOOP, _IF, _TRY):
+            return _Instruction(opcode, [self._begin(opcode)])
+        if opcode in (_BR, _BR_IF, _BR_TABLE):
+            count = self._cursor.unsigned() + 1 if opcode == _BR_TABLE else 1
+            return _Instruction(opcode, [self._open[self._label()] for _ in range(count)])
+        if opcode in (_CATCH, _CATCH_ALL):
+            return self._catch(self._cursor.unsigned() if opcode == _CATCH else None)
+        if opcode in (_END, _DELEGATE):
+            return _Instruction(_END, [self._open.pop() if opcode == _END else self._delegate()])
+        if opcode == _RETHROW:
+            block = self._open[self._label()]
+            if block.clause < 0:
+                raise self._cursor.wrong("has a rethrow instruction outside a handler")
+            block.rethrown.add(block.clause)
+            return _Instruction(opcode, [block])
+        if opcode == _TRY_TABLE:
+            raise self._cursor.wrong("mixes legacy and standard exception handling")
+        return None
+
+    def _label(self) -> int:
+        """Read a label, and return the position of its block among the open ones."""
+        position = len(self._open) - 1 - self._cursor.unsigned()
+        if position < 0:
+            raise self._cursor.wrong("branches to a label that does not exist")
+        return position
+
+    def _begin(self, opcode: int) -> _Block:
+        cursor, outer = self._cursor, self._open[-1]
+        start, index = cursor.pos, cursor.signed(33)
+        if index >= len(self._types):
+            raise cursor.wrong(f"uses type {index}, which does not exist")
+        if opcode == _TRY and index >= 0 and parameters_and_results(self._types[index])[0]:
+            raise cursor.wrong("has a try block with parameters, which is not supported")
+        depth = outer.handler_depth + (outer.clause >= 0)
+        self._open.append(_Block(opcode, bytes(cursor.data[start : cursor.pos]), depth))
+        return self._open[-1]
+
+    def _catch(self, tag: int | None) -> _Instruction:
+        block = self._open[-1]
+        if block.opcode != _TRY:
+            raise self._cursor.wrong("has a catch instruction outside a try block")
+        if tag is not None and tag >= self._tags:
+            raise self._cursor.wrong(f"catches tag {tag}, which does not exist")
+        block.clauses.append(tag)
+        block.clause += 1
+        return _Instruction(_CATCH, [block], block.clause)
+
+    def _delegate(self) -> _Block:
+        block = self._open.pop()
+        if block.opcode != _TRY or block.clauses:
+            raise self._cursor.wrong("has a delegate instruction outside a try block")
+        # The label may name any block. The exception goes to the nearest `try` body from there outwards.
+        around = reversed(self._open[: self._label() + 1])
+        block.delegate = next(
+            (each for each in around if each.opcode == _TRY and each.clause < 0), self.function
+        )
+        block.delegate.is_delegated_to = True
+        return block
+
+
+class _Writer:
+    """Encodes a parsed function with the standard instructions.
+
+    Attributes:
+        added_locals: The number of `exnref` locals that the code needs, starting at `first_free_local`.
+    """
+
+    def __init__(self, library: SharedLibrary, tags: Sequence[bytes], first_free_local: int) -> None:
+        self._library, self._tags, self._first_free_local = library, tags, first_free_local
+        self._out: list[Buffer] = []
+        self._depth = 0
+        self.added_locals = 0
+
+    def write(self, instructions: Sequence[_Instruction], function: _Block) -> bytes:
+        """Return the function's code."""
+        if function.is_delegated_to:
+            function.receiver = self._begin(_BLOCK, _EXNREF)
+        for opcode, blocks, clause, code in instructions:
+            if opcode == _UNCHANGED:
+                self._out.append(code)
+            elif opcode in (_BLOCK, _LOOP, _IF):
+                blocks[0].label = self._begin(opcode, blocks[0].type)
+            elif opcode == _TRY:
+                self._begin_try(blocks[0])
+            elif opcode == _CATCH:
+                self._begin_handler(blocks[0], clause)
+            elif opcode == _END:
+                if not blocks[0].clauses:
+                    self._end_body(blocks[0])
+                self._end()
+            elif opcode == _RETHROW:
+                self._out.append(_LOCAL_GET + self._local(blocks[0]) + _THROW_REF)
+            else:
+                self._branch(opcode, blocks)
+        return b"".join(self._out)
+
+    def _begin(self, opcode: int, operands: bytes) -> int:
+        self._out.append(bytes([opcode]) + operands)
+        self._depth += 1
+        return self._depth
+
+    def _end(self) -> None:
+        self._out.append(bytes([_END]))
+        self._depth -= 1
+
+    def _branch(self, opcode: int, targets: Sequence[_Block]) -> None:
+        count = leb(len(targets) - 1) if opcode == _BR_TABLE else b""
+        self._out += [bytes([opcode]), count, *(leb(self._depth - each.label) for each in targets)]
+
+    def _local(self, block: _Block) -> bytes:
+        """Return the index of the local that holds a `try`'s caught exception."""
+        self.added_locals = max(self.added_locals, block.handler_depth + 1)
+        return leb(self._first_free_local + block.handler_depth)
+
+    def _begin_try(self, block: _Block) -> None:
+        if block.clauses:
+            block.label = self._begin(_BLOCK, block.type)
+            for clause in reversed(range(len(block.clauses))):
+                self._begin(_BLOCK, self._handler_type(block, clause))
+        # The kinds of clauses are 0: catch, 1: catch_ref, 2: catch_all, 3: catch_all_ref.
+        catches = [
+            bytes([2 * (tag is None) + (n in block.rethrown)]) + (b"" if tag is None else leb(tag)) + leb(n)
+            for n, tag in enumerate(block.clauses)
+        ]
+        if block.delegate is not None:
+            catches = [_CATCH_ALL_REF + leb(self._depth - block.delegate.receiver)]
+        inner = self._begin(_TRY_TABLE, block.type + leb(len(catches)) + b"".join(catches))
+        block.label = block.label or inner
+        if block.is_delegated_to:
+            block.receiver = self._begin(_BLOCK, _EXNREF)
+
+    def _handler_type(self, block: _Block, clause: int) -> bytes:
+        """Return the type of the block to which a clause branches."""
+        tag = block.clauses[clause]
+        results = b"" if tag is None else parameters_and_results(self._tags[tag])[0]
+        results += _EXNREF * (clause in block.rethrown)
+        if len(results) <= 1:
+            return results or _NO_RESULT
+        return signed_leb(self._library.type_index(b"\x60\0" + leb(len(results)) + results))
+
+    def _begin_handler(self, block: _Block, clause: int) -> None:
+        if clause == 0:
+            self._end_body(block)
+            self._end()
+        self._branch(_BR, [block])
+        self._end()
+        if clause in block.rethrown:
+            self._out.append(_LOCAL_SET + self._local(block))
+
+    def _end_body(self, block: _Block) -> None:
+        """Throw delegated exceptions again, inside the `try` that receives them."""
+        if block.is_delegated_to:
+            self._branch(_BR, [block])
+            self._end()
+            self._out.append(_THROW_REF)

@@ -2,10 +2,13 @@
 
 Invariants:
 
-1. A symbol is looked up in the library itself, the interpreter, the support library, and the other libraries,
-   in that order. An unresolved symbol raises `UnlinkableError`, which lists it.
+1. A symbol is looked up in the library itself, the interpreter, the support libraries, and the other
+   libraries, in that order. An unresolved symbol raises `UnlinkableError`, which lists it. An unresolved weak
+   symbol is null instead, and calling it traps.
 2. A rewritten library depends on neither its address nor the other libraries, so its native code is compiled
    once for all programs. It receives its addresses as globals (`PLACES`).
+3. `PLACES` defines all exception tags. Tags are compared by identity, so a library with its own copy of a
+   named tag could not catch what another one throws.
 """
 
 from __future__ import annotations
@@ -20,19 +23,22 @@ from wetware.wasm.linking.shared_library import (
     I32,
     MEMORY,
     TABLE,
+    TAG,
     Imported,
     SharedLibrary,
     UnlinkableError,
+    read_index,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["INTERPRETER", "PLACES", "SUPPORT", "Interpreter", "Layout"]
+__all__ = ["INTERPRETER", "PLACES", "Interpreter", "Layout", "is_needed"]
 
-INTERPRETER, PLACES, SUPPORT = "interpreter", "places", "support"
+INTERPRETER, PLACES = "interpreter", "places"
 """The names of modules from which libraries import."""
 _ENVIRONMENT, _ADDRESSES = "env", "GOT.mem"
+_NULL: Final = "null pointer"
 _CONSTANT: Final = bytes((I32, 0))
 _MAX_LISTED_SYMBOLS: Final = 8
 
@@ -56,6 +62,19 @@ class Interpreter:
     table: int
 
 
+def is_needed(optional: SharedLibrary, interpreter: Interpreter, libraries: Sequence[SharedLibrary]) -> bool:
+    """Return whether any library imports a symbol from `optional` that it would otherwise not find.
+
+    The first of `libraries` is the support library.
+    """
+    offered = optional.exports.keys() - interpreter.module.exports.keys() - libraries[0].exports.keys()
+    return any(
+        each.name in offered and each.name not in library.exports
+        for library in libraries
+        for each in library.imports
+    )
+
+
 @dataclass(slots=True)
 class Layout:
     """The layout of a set of libraries, of which the first is the support library.
@@ -64,6 +83,8 @@ class Layout:
         places: The values of all globals that libraries import, by name.
         functions: The functions that get their own table slot, each as (module, name).
         indirect: The functions that a library imports from itself, by import name.
+        absent: The types of the weak functions that no library defines, by import name.
+        tags: The types of the exception tags, by import name.
         memory, table: The end of the used memory and table.
     """
 
@@ -72,6 +93,8 @@ class Layout:
     places: dict[str, int] = field(default_factory=dict)
     functions: dict[tuple[str, str], int] = field(default_factory=dict)
     indirect: dict[str, tuple[SharedLibrary, str]] = field(default_factory=dict)
+    absent: dict[str, bytes] = field(default_factory=dict)
+    tags: dict[str, bytes] = field(default_factory=dict)
     memory: int = 0
     table: int = 0
     _dependencies: dict[str, set[str]] = field(default_factory=dict)
@@ -108,18 +131,25 @@ class Layout:
     def _resolve(self, library: SharedLibrary) -> set[str]:
         """Point each of a library's imports at its source, and return the unresolved names."""
         missing = set()
+        self._import_own_tags(library)
         for index, each in enumerate(library.imports):
             if each.kind == GLOBAL and each.name in (MEMORY_BASE, TABLE_BASE):
                 found: tuple[str, str] | None = (PLACES, f"{library.name} {each.name}")
                 library.imports[index] = Imported(PLACES, f"{library.name} {each.name}", GLOBAL, _CONSTANT)
             elif each.kind == GLOBAL and each.module in (_ADDRESSES, FUNCTIONS):
-                found = self._pointer(library, each)
+                found = self._pointer(library, each) or self._null_pointer(library, each)
                 if found is not None:
                     library.imports[index] = Imported(*found, GLOBAL, _CONSTANT)
             elif each.kind == FUNCTION:
-                found = self._source(library, each.name)
+                found = self._source(library, each.name) or self._absent_function(library, each)
                 if found is not None:
                     library.imports[index] = Imported(*found, FUNCTION, each.description)
+            elif each.kind == TAG:
+                found = PLACES, f"tag {each.name}"
+                kind = library.types[read_index(each.description[1:])]
+                if self.tags.setdefault(found[1], kind) != kind:
+                    raise library.unlinkable(f"its tag {each.name} has another type than in other libraries")
+                library.imports[index] = Imported(*found, TAG, each.description)
             else:
                 found = INTERPRETER, each.name
                 # The memory and table sizes that the library requires are provided beforehand.
@@ -128,6 +158,29 @@ class Layout:
             if found is None:
                 missing.add(each.name)
         return missing
+
+    def _import_own_tags(self, library: SharedLibrary) -> None:
+        """Replace the tags that a library defines by imports, which have the same indices (invariant 3)."""
+        names = {index: name for name, (kind, index) in library.exports.items() if kind == TAG}
+        for index, description in enumerate(library.tags, len(library.imported(TAG))):
+            name = names.get(index, f"{index} of {library.name}")
+            library.imports.append(Imported(_ENVIRONMENT, name, TAG, description))
+        library.tags = []
+
+    def _null_pointer(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
+        """Return the global for the address of an undefined symbol, if the symbol is weak."""
+        if wanted.name not in library.weak:
+            return None
+        self.places[_NULL] = 0
+        return PLACES, _NULL
+
+    def _absent_function(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
+        """Return a function that traps in place of an undefined one, if the symbol is weak."""
+        if wanted.name not in library.weak:
+            return None
+        key = f"{wanted.name} of {library.name}"
+        self.absent[key] = library.types[read_index(wanted.description)]
+        return PLACES, key
 
     def _source(self, library: SharedLibrary, name: str) -> tuple[str, str] | None:
         """Resolve a function to its module and name."""

@@ -10,12 +10,16 @@ Source: the component model's binary format (github.com/WebAssembly/component-mo
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
+
+from blake3 import blake3
 
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions
-from wetware.wasm.linking.exceptions import remove_exceptions
-from wetware.wasm.linking.layout import INTERPRETER, PLACES, Interpreter, Layout
+from wetware.wasm.linking.exceptions import convert_legacy_exceptions
+from wetware.wasm.linking.layout import INTERPRETER, PLACES, Interpreter, Layout, is_needed
 from wetware.wasm.linking.setup import opening_module, places_module
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.starting import begin_without_clearing
@@ -24,9 +28,13 @@ from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-__all__ = ["Linked", "link", "main_module"]
+__all__ = ["Linked", "link", "linker_digest", "main_module"]
 
 _INSTANCE_SORT: Final = 0x12
+_SUPPORT, _LIBCXX = "support", "libcxx"
+"""The support libraries (`native/support.py`). The second is large, and is linked only if it is needed."""
+_LINKER_VERSION: Final = b"2"
+"""Increment this when the linker's output changes, so that cached interpreters are linked again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,16 +62,32 @@ def main_module(component: Buffer) -> tuple[int, bytes]:
     return index, bytes(component[place.start : place.end])
 
 
-def _prepare_library(name: str, content: bytes) -> SharedLibrary:
-    library = SharedLibrary.read(name, content)
-    remove_exceptions(library)
-    adapt_functions(library)
-    begin_without_clearing(library)
-    return library
+def _support_library(name: str) -> bytes:
+    return Path(__file__).with_name(f"{name}.library").read_bytes()
+
+
+@cache
+def linker_digest() -> bytes:
+    """Return a hash of what determines the output of `link`, apart from its arguments."""
+    return blake3(_LINKER_VERSION + _support_library(_SUPPORT) + _support_library(_LIBCXX)).digest()
+
+
+def _prepare_libraries(interpreter: Interpreter, contents: Mapping[str, bytes]) -> list[SharedLibrary]:
+    """Parse and rewrite the libraries. Return them after the support libraries that they need."""
+    libraries = [SharedLibrary.read(_SUPPORT, _support_library(_SUPPORT))]
+    libraries += (SharedLibrary.read(name, content) for name, content in contents.items())
+    libcxx = SharedLibrary.read(_LIBCXX, _support_library(_LIBCXX))
+    if is_needed(libcxx, interpreter, libraries):
+        libraries.insert(1, libcxx)
+    for library in libraries:
+        convert_legacy_exceptions(library)
+        adapt_functions(library)
+        begin_without_clearing(library)
+    return libraries
 
 
 def link(component: Buffer, interpreter: Interpreter, libraries: Mapping[str, bytes]) -> Linked:
-    """Link libraries to an interpreter. The first must be the support library.
+    """Link libraries to an interpreter, together with the support libraries.
 
     Args:
         component: The interpreter's component.
@@ -75,7 +99,7 @@ def link(component: Buffer, interpreter: Interpreter, libraries: Mapping[str, by
         LocalError: A library is corrupt.
     """
     data = view_of(component)
-    layout = Layout(interpreter, [_prepare_library(name, content) for name, content in libraries.items()])
+    layout = Layout(interpreter, _prepare_libraries(interpreter, libraries))
     opening, behind, table = opening_module(layout)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:

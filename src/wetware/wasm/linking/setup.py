@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.layout import INTERPRETER
 from wetware.wasm.linking.relocations import RELOCATE
-from wetware.wasm.linking.shared_library import FUNCTION
+from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, parameters_and_results
 from wetware.wasm.linking.starting import BEGIN
 
 if TYPE_CHECKING:
@@ -28,7 +28,6 @@ __all__ = ["opening_module", "places_module"]
 _MODULE_INIT_PREFIXES: Final = ("PyInit_", "PyModExport_")
 """The name prefixes of the functions through which Python imports a native module."""
 _CONSTRUCTORS: Final = ("_initialize", "__wasm_call_ctors")
-_TYPES: Final = {0x7F: "i32", 0x7E: "i64", 0x7D: "f32", 0x7C: "f64", 0x7B: "v128"}
 _TABLE: Final = f'(import "{INTERPRETER}" "__indirect_function_table" (table 0 funcref))'
 
 
@@ -40,14 +39,18 @@ def places_module(layout: Layout, more: int) -> bytes:
     """Return a module that grows the table by `more` slots, and exports library addresses as globals.
 
     The module also exports the functions that libraries import from themselves, and calls them through the
-    table.
+    table. It defines the exception tags, and stubs for undefined weak functions.
     """
-    exports = (f"(global (export {_quoted(n)}) i32 (i32.const {v}))" for n, v in layout.places.items())
+    exports = [f"(global (export {_quoted(n)}) i32 (i32.const {v}))" for n, v in layout.places.items()]
+    exports += (f"(tag (export {_quoted(n)}) {_signature(kind)})" for n, kind in layout.tags.items())
+    exports += (
+        f"(func (export {_quoted(n)}) {_signature(kind)} unreachable)" for n, kind in layout.absent.items()
+    )
     grow = f"(func $grow (drop (table.grow 0 (ref.null func) (i32.const {more})))) (start $grow)"
     calls = []
     for key, (library, name) in layout.indirect.items():
         kind = library.type_of(library.exports[name][1])
-        given = " ".join(f"(local.get {index})" for index in range(kind[1]))
+        given = " ".join(f"(local.get {index})" for index in range(len(parameters_and_results(kind)[0])))
         signature, place = _signature(kind), layout.functions[library.name, name]
         call = f"(call_indirect {signature} {given} (i32.const {place}))"
         calls.append(f"(func (export {_quoted(key)}) {signature} {call})")
@@ -55,10 +58,9 @@ def places_module(layout: Layout, more: int) -> bytes:
 
 
 def _signature(kind: bytes) -> str:
-    count = kind[1]
-    parameters, results = kind[2 : 2 + count], kind[3 + count :]
+    parameters, results = parameters_and_results(kind)
     words = (
-        f"({what} {' '.join(_TYPES[each] for each in types)})"
+        f"({what} {' '.join(VALUE_TYPES[each] for each in types)})"
         for what, types in (("param", parameters), ("result", results))
         if types
     )

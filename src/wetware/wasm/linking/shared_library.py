@@ -28,17 +28,23 @@ __all__ = [
     "MEMORY",
     "TABLE",
     "TAG",
+    "VALUE_TYPES",
     "Imported",
     "SharedLibrary",
     "UnlinkableError",
+    "parameters_and_results",
     "read_index",
 ]
 
 FUNCTION, TABLE, MEMORY, GLOBAL, TAG = range(5)
 I32: Final = 0x7F
+VALUE_TYPES: Final = {I32: "i32", 0x7E: "i64", 0x7D: "f32", 0x7C: "f64", 0x7B: "v128"}
+VALUE_TYPES.update({0x70: "funcref", 0x6F: "externref", 0x69: "exnref"})
 _CUSTOM, _TYPE, _IMPORT, _FUNCTION, _GLOBAL, _EXPORT, _START, _ELEMENT = 0, 1, 2, 3, 6, 7, 8, 9
 _CODE, _DATA, _DATA_COUNT, _TAG = 10, 11, 12, 13
-_INTERFACE: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _EXPORT))
+_INTERFACE: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL, _EXPORT))
+_DYLINK_SIZES, _DYLINK_IMPORTS = 1, 4
+_WEAK_FLAG: Final = 1
 _GLOBAL_GET, _I32_CONST, _I32_ADD, _END = 0x23, 0x41, 0x6A, 0x0B
 _MAX_NAME: Final = 100_000
 _MAX_BYTES: Final = 1 << 30
@@ -67,6 +73,8 @@ class SharedLibrary:
         memory, table: The (size, alignment) that the library needs in the memory and in the table.
         types: The function types, in binary form.
         functions: The type index of each function that the library defines.
+        tags: The description of each exception tag that the library defines, in binary form.
+        weak: The names of the imports that are null if no library defines them.
         globals: The globals that the library defines, in binary form.
         exports: The (kind, index) of each export, by name.
         start: The index of the start function; None if there is none.
@@ -81,6 +89,8 @@ class SharedLibrary:
     types: list[bytes] = field(default_factory=list)
     imports: list[Imported] = field(default_factory=list)
     functions: list[int] = field(default_factory=list)
+    tags: list[bytes] = field(default_factory=list)
+    weak: set[str] = field(default_factory=set)
     globals: list[bytes] = field(default_factory=list)
     exports: dict[str, tuple[int, int]] = field(default_factory=dict)
     start: int | None = None
@@ -106,7 +116,31 @@ class SharedLibrary:
                 library._section(number, content)
         if not library.memory[0] and library.data:
             raise library.unlinkable("it is not a shared library: it has no dylink.0 section")
+        if not interface:
+            library._check_indices()
         return library
+
+    def _check_indices(self) -> None:
+        """Check every index outside the code, so that later steps can look them up without a check."""
+        counts = {kind: len(self.imported(kind)) for kind in (FUNCTION, TABLE, MEMORY, GLOBAL, TAG)}
+        for kind, own in ((FUNCTION, self.functions), (GLOBAL, self.globals), (TAG, self.tags)):
+            counts[kind] += len(own)
+        types = [*self.functions, *(read_index(each.description) for each in self.imported(FUNCTION))]
+        types += self._tag_type_indices()
+        functions = [*self.elements, *([] if self.start is None else [self.start])]
+        for what, indices, count in (
+            ("type", types, len(self.types)),
+            ("function", functions, counts[FUNCTION]),
+        ):
+            if (index := max(indices, default=-1)) >= count:
+                raise self.unlinkable(f"it is corrupt: {what} {index} does not exist")
+        for name, (kind, index) in self.exports.items():
+            if index >= counts.get(kind, 0):
+                raise self.unlinkable(f"it is corrupt: its export {name[:200]} does not exist")
+        if len(self.functions) != len(self.bodies):
+            raise self.unlinkable("it is corrupt: its function and code sections differ in length")
+        if any(not VALUE_TYPES.keys() >= set(b"".join(parameters_and_results(each))) for each in self.types):
+            raise self.unlinkable("it has a function type with an unsupported value type")
 
     def unlinkable(self, why: str) -> UnlinkableError:
         """Return the error for an unsupported feature."""
@@ -118,13 +152,14 @@ class SharedLibrary:
                 self._dylink(content)
         elif number == _START:
             self.start = content.unsigned()
-        elif number in (_DATA_COUNT, _TAG):
-            pass  # not needed: data goes into the memory image, and exceptions are removed
+        elif number == _DATA_COUNT:
+            pass  # not needed: data goes into the memory image
         else:
             readers = {
                 _TYPE: self._type,
                 _IMPORT: self._import,
                 _FUNCTION: lambda cursor: self.functions.append(cursor.unsigned()),
+                _TAG: lambda cursor: self.tags.append(bytes([cursor.byte()]) + leb(cursor.unsigned())),
                 _GLOBAL: self._global,
                 _EXPORT: self._export,
                 _ELEMENT: self._element,
@@ -141,13 +176,18 @@ class SharedLibrary:
         while cursor.pos < cursor.end:
             number, size = cursor.byte(), cursor.unsigned()
             part = Cursor(cursor.data, cursor.skip(size), cursor.pos, f"the section dylink.0 of {self.name}")
-            if number == 1:
+            if number == _DYLINK_SIZES:
                 memory, memory_align, table, table_align = (part.unsigned() for _ in range(4))
                 if max(memory, table) > _MAX_BYTES or max(memory_align, table_align) > 16:
                     raise self.unlinkable(
                         f"its size ({memory} bytes, {table} table slots) or alignment is too large"
                     )
                 self.memory, self.table = (memory, 1 << memory_align), (table, 1 << table_align)
+            elif number == _DYLINK_IMPORTS:
+                for _ in range(part.unsigned()):
+                    _module, name, flags = part.name(_MAX_NAME), part.name(_MAX_NAME), part.unsigned()
+                    if flags & _WEAK_FLAG:
+                        self.weak.add(name)
 
     def _type(self, cursor: Cursor) -> None:
         start = cursor.pos
@@ -231,6 +271,14 @@ class SharedLibrary:
         index = read_index(given[function].description) if own < 0 else self.functions[own]
         return self.types[index]
 
+    def tag_types(self) -> list[bytes]:
+        """Return the function type of each tag, in binary form and in index order."""
+        return [self.types[index] for index in self._tag_type_indices()]
+
+    def _tag_type_indices(self) -> list[int]:
+        descriptions = (*(each.description for each in self.imported(TAG)), *self.tags)
+        return [read_index(each[1:]) for each in descriptions]
+
     def data_address(self, name: str) -> int:
         """Return the offset of exported data within the library's memory."""
         own = self.exports[name][1] - len(self.imported(GLOBAL))
@@ -262,6 +310,7 @@ class SharedLibrary:
             _TYPE: self.types,
             _IMPORT: imports,
             _FUNCTION: [leb(kind) for kind in self.functions],
+            _TAG: self.tags,
             _GLOBAL: self.globals,
             _EXPORT: [export_entry(name, kind, index) for name, (kind, index) in self.exports.items()],
             _ELEMENT: [b"\0\x23" + leb(table) + b"\x0b" + functions] if self.elements else [],
@@ -280,6 +329,13 @@ class SharedLibrary:
 def _section(number: int, content: Iterable[Buffer]) -> list[Buffer]:
     parts = list(content)
     return [bytes([number]), leb(sum(map(len, parts))), *parts]
+
+
+def parameters_and_results(function_type: bytes) -> tuple[bytes, bytes]:
+    """Split a function type into its parameter types and its result types, one byte each."""
+    cursor = Cursor(function_type, 1, len(function_type))
+    parameters = function_type[cursor.skip(cursor.unsigned()) : cursor.pos]
+    return parameters, function_type[cursor.skip(cursor.unsigned()) : cursor.pos]
 
 
 def read_index(description: bytes) -> int:

@@ -17,9 +17,9 @@ from wetware.wasm.component.index_spaces import IMPORT, Alias, IndexSpaces, sect
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
     GLOBAL,
-    I32,
     MEMORY,
     TABLE,
+    TAG,
     SharedLibrary,
     read_index,
 )
@@ -99,8 +99,8 @@ def _interface(module: SharedLibrary, content: bytes, exports: Iterable[str]) ->
     others = {
         MEMORY: bytes((MEMORY, 0)) + leb(max((each.minimum for each in info.memories), default=0)),
         TABLE: bytes((TABLE, 0x70, 0)) + leb(max((each.minimum for each in info.tables), default=0)),
-        GLOBAL: bytes((GLOBAL, I32, 1)),  # the stack pointer
     }
+    globals_ = [*(each.description for each in module.imported(GLOBAL)), *module.globals]
 
     def function(kind: bytes) -> bytes:
         if kind not in types:
@@ -112,9 +112,16 @@ def _interface(module: SharedLibrary, content: bytes, exports: Iterable[str]) ->
         kind = bytes([each.kind]) + each.description
         if each.kind == FUNCTION:
             kind = function(module.types[read_index(each.description)])
+        elif each.kind == TAG:
+            kind = bytes([TAG]) + function(module.types[read_index(each.description[1:])])
         declared.append(b"\0" + name_bytes(each.module) + name_bytes(each.name) + kind)
     for name in exports:
         sort, index = module.exports[name]
-        kind = function(module.type_of(index)) if sort == FUNCTION else others[sort]
+        if sort == FUNCTION:
+            kind = function(module.type_of(index))
+        elif sort == TAG:
+            kind = bytes([TAG]) + function(module.tag_types()[index])
+        else:
+            kind = bytes([GLOBAL]) + globals_[index][:2] if sort == GLOBAL else others[sort]
         declared.append(b"\3" + name_bytes(name) + kind)
     return b"\x50" + leb(len(declared)) + b"".join(declared)

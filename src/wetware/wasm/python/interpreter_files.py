@@ -42,7 +42,6 @@ __all__ = ["SUFFIXES", "Parts", "read_parts", "write_linked", "write_parts"]
 SUFFIXES: Final = (".wasm", ".image", ".symbols", ".json")
 """The suffixes of an interpreter's files."""
 _PAGE: Final = 65536
-_SUPPORT: Final = Path(__file__).parent.parent / "linking" / "support.library"
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,7 +140,7 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Unit
     interpreter = Interpreter(
         *(interface, symbols["addresses"], symbols["places"], parts.image.size, largest.minimum)
     )
-    linked = link(source, interpreter, {"support": _SUPPORT.read_bytes(), **libraries})
+    linked = link(source, interpreter, libraries)
     content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
     content.extend(bytes(-len(content) % _PAGE))
     keep(path.with_suffix(".image"), content)
@@ -150,7 +149,7 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Unit
         TableType("funcref", linked.table, table.maximum) if table is largest else table
         for table in parts.tables
     ]
-    return _write_rest(path, linked.component, memories, tables, parts.landmarks)
+    return _write_rest(path, linked.component, memories, tables, parts.landmarks.with_native_modules(content))
 
 
 def _range(low: object, high: object) -> tuple[int, int | None]:

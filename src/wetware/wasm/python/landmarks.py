@@ -3,6 +3,7 @@
 - The flags by which CPython notices a signal. CPython checks `eval_breaker` at each call and backward jump,
   and runs the signal's handler if it is set. So a loop runs at full speed until a signal arrives.
 - The output buffer, which the host drains (`guest/runner/output.py`).
+- The type of the last C++ exception, to report if nothing caught it (`native/last_exception.cpp`).
 
 Invariants:
 
@@ -17,6 +18,7 @@ Source: CPython 3.14, `Include/internal/pycore_debug_offsets.h` (how debuggers f
 from __future__ import annotations
 
 import ctypes
+import re
 import struct
 from typing import Final, NamedTuple
 
@@ -39,6 +41,8 @@ _OUTPUT_BUFFER_BYTES: Final = 16384
 """The size of the output buffer in bytes."""
 _OUTPUT_MARKER_OFFSET: Final = 16
 """The offset of the marker in the buffer of `output.py`."""
+_EXCEPTION_MARKER: Final = b"ww:last-exception:1\0"
+_MAX_TYPE_NAME_BYTES: Final = 200
 
 
 class Landmarks(NamedTuple):
@@ -48,11 +52,31 @@ class Landmarks(NamedTuple):
         handlers: The address of the signal table.
         breaker: The address of the only thread's `eval_breaker`.
         printed: The address of the output buffer, which `BufferedGuestOutput` drains.
+        thrown: The address of the pointer to the last C++ exception's type name; 0 if the interpreter has no
+            native modules that can throw.
     """
 
     handlers: int
     breaker: int
     printed: int
+    thrown: int = 0
+
+    def with_native_modules(self, image: bytes | bytearray) -> Landmarks:
+        """Return a copy with the addresses in the support library, if the image has one."""
+        marker = image.find(_EXCEPTION_MARKER, 0, len(image) - 4)
+        return self._replace(thrown=0 if marker < 0 else marker + len(_EXCEPTION_MARKER))
+
+    def last_exception(self, memory: int, size: int) -> str:
+        """Return the mangled type name of the last C++ exception in a process's memory, or "".
+
+        `memory` is the host address of the memory, which has at least `size` bytes.
+        """
+        name = ctypes.c_uint32.from_address(memory + self.thrown).value if self.thrown else 0
+        # The guest controls this pointer. Without the check, it could make the host read outside the memory.
+        if not 0 < name < size:
+            return ""
+        found = re.match(rb"\w*", ctypes.string_at(memory + name, min(_MAX_TYPE_NAME_BYTES, size - name)))
+        return found[0].decode() if found else ""
 
     def raise_signal(self, memory: int, signal: int) -> None:
         """Trigger a signal's handler in the process whose memory starts at the host address `memory`."""
@@ -86,4 +110,5 @@ def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
         return None
     if any(came) or known.count(default) < _SIGNALS // 3:
         return None
-    return Landmarks(handlers, thread + table[_BREAKER], printed - _OUTPUT_MARKER_OFFSET)
+    found = Landmarks(handlers, thread + table[_BREAKER], printed - _OUTPUT_MARKER_OFFSET)
+    return found.with_native_modules(image)

@@ -4,8 +4,8 @@ Invariants:
 
 1. A native module is a WebAssembly shared library, which is compiled separately and once for all programs
    (`wasm/linking/`). A program runs in an interpreter with exactly its native modules.
-2. The interpreter's name is a hash of the libraries and the base interpreter. The `MAX_CACHED_INTERPRETERS`
-   most recently used ones are kept on disk.
+2. The interpreter's name is a hash of the libraries, the base interpreter and the linker with its support
+   libraries. The `MAX_CACHED_INTERPRETERS` most recently used ones are kept on disk.
 3. No library code runs on the host, or outside the process that imports it.
 """
 
@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Final
 from blake3 import blake3
 
 from wetware.errors import LocalError
+from wetware.wasm.linking.linked_component import linker_digest
 from wetware.wasm.linking.units import units_of
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.python import runner
@@ -64,6 +65,7 @@ def _name(base: Path, libraries: Mapping[str, bytes]) -> Cid:
     hasher = blake3()
     for part in (
         base.stem.encode(),
+        linker_digest(),
         *(part for name in sorted(libraries) for part in (name.encode(), libraries[name])),
     ):
         hasher.update(len(part).to_bytes(8, "little") + part)

@@ -23,12 +23,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
-from wetware.process.reasons import Exited, ExitReason, Limit
+from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm.component.program import Call, InstanceProgram
 from wetware.wasm.component.values import decode, encoded_text, list_of, text, tuple_of
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
+from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN
 from wetware.wasm.streams.inputs import CLOSED
+from wetware.wasm.traps import UNCAUGHT_EXCEPTION
 from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Node, Space, folder_of, time_zones
 from wetware.wasm.wasi2.file_tree import FileTree
 
@@ -126,6 +128,8 @@ class PythonProgram(InstanceProgram):
             native=True,
         )
         self.gathers = True
+        if runner.parts.landmarks.thrown:
+            self.maps += MAPS_PER_MEMORY  # the engine's exception heap
         self.runner = runner  # keeps the linker and the component alive
         self._image = runner.parts.image
         self._loaded: _StartState | None = None
@@ -296,7 +300,17 @@ class PythonProgram(InstanceProgram):
         Refused memory explains only an abnormal exit; `outcome` handles the rest.
         """
         fiber.refused_memory = fiber.refused_memory and not isinstance(reason, Exited)
+        if isinstance(reason, Trapped) and reason.message.startswith(UNCAUGHT_EXCEPTION):
+            reason = self._with_exception_type(fiber, reason)
         return super().final(fiber, reason)
+
+    def _with_exception_type(self, fiber: Guest, reason: Trapped) -> Trapped:
+        """Add the type of an uncaught C++ exception to the exit reason."""
+        address = self._memory_of(fiber)
+        name = self.runner.parts.landmarks.last_exception(address, self._image.size) if address else ""
+        if not name:
+            return reason
+        return Trapped(reason.message.replace(UNCAUGHT_EXCEPTION, f"uncaught C++ exception {name}", 1))
 
     def outcome(self, fiber: Guest) -> ExitReason:
         code, starved = _result_of(fiber) or (0, False)
