@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from wetware.wasm.gathered_output import BufferedGuestOutput
     from wetware.wasm.limits import Limits
     from wetware.wasm.program import Program
+    from wetware.wasm.stacks import StackUsage
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
@@ -140,12 +141,14 @@ class Guest(Caller, Protocol):
         context: The store's context, for wasmtime calls.
         future: The call that is being polled; 0 while the process is idle between calls.
         refused_memory: Whether a request for more memory was refused.
+        stacks: Its native stacks, if they are large enough to be counted.
         application: The application to serve (`guest/runner/guest.wit`); empty for an ordinary run.
     """
 
     context: int
     future: int
     refused_memory: bool
+    stacks: StackUsage | None
     application: str
 
     def call(self, name: bytes) -> int:

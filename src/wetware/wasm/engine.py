@@ -53,12 +53,13 @@ MIB: Final = 1024 * KIB
 
 MAX_WASM_STACK: Final = 512 * KIB
 FIBER_STACK: Final = 2 * MIB
-PYTHON_STACK: Final = 32 * MIB
+PYTHON_STACK: Final = 64 * MIB
 """The native stack size of a Python interpreter, large enough to reach CPython's own recursion limit first.
 
-CPython measures recursion on its shadow stack in linear memory. A call may take as little as 16 bytes there,
-but 465 bytes of the native stack. The used part of the native stack is resident in the OS process, and is
-bounded along with the guest's memory (`node_memory.py`).
+CPython measures recursion on its C stack in linear memory (`python/c_stack.py`). A recursion within C may
+take as little as 16 bytes per call there, but 465 bytes of the native stack: 29 MiB for one segment of the C
+stack. Only recursions through Python code reach further segments, and they need much less. The resident part
+of the native stack counts against the memory limit (`stacks.py`).
 """
 INTERPRETER: Final = "pulley64"
 """The portable bytecode target, which runs on any 64-bit machine."""
@@ -193,14 +194,12 @@ class Engine:
             capi.config_signals_based_traps(config, False)
             capi.config_memory_reservation(config, 0)
             capi.config_memory_guard_size(config, 0)
-        # Python's stack is an odd number of MiB. Otherwise a huge page would fit at the end where the stack
-        # starts, and every process would keep that whole page resident.
         python = memories is not None
+        stack_bytes = PYTHON_STACK + MIB if python else FIBER_STACK
         capi.config_max_wasm_stack(config, PYTHON_STACK if python else MAX_WASM_STACK)
-        capi.config_async_stack_size(config, PYTHON_STACK + MIB if python else FIBER_STACK)
-        self._stacks = Stacks(FIBER_STACK)
-        if not python:  # wasmtime allocates the stacks of Python interpreters
-            capi.config_stack_creator(config, self._stacks.address)
+        capi.config_async_stack_size(config, stack_bytes)
+        self._stacks = Stacks(stack_bytes)
+        capi.config_stack_creator(config, self._stacks.address)
         if not threads:
             capi.config_parallel_compilation(config, False)
         capi.config_wasm_threads(config, False)

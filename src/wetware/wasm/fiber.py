@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import IdleCallback
     from wetware.wasm.preemption import Clock
     from wetware.wasm.program import Program
+    from wetware.wasm.stacks import StackUsage
     from wetware.wasm.streams.channel import Channel, Reader
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
@@ -145,7 +146,7 @@ class Fiber:
         *("owner", "program", "reason", "recount_at", "refused_memory"),
         *("reserved", "results", "short_slices", "size", "state", "store", "streams", "suspended"),
         *("application", "output_watch", "gathered", "unchanged", "waiting_for", "wanted", "wasi", "woken"),
-        *("interrupt", "on_rest", "short_writes", "yield_now"),
+        *("interrupt", "on_rest", "short_writes", "stacks", "yield_now"),
     )
 
     def __init__(
@@ -198,6 +199,7 @@ class Fiber:
         self.max_memory = 0  # the limit on all memories together, in bytes
         self.unchanged = 0  # bytes of the image that are still shared with other processes
         self.recount_at = self.cpu_ns + RECOUNT_NS  # when to recompute `unchanged`
+        self.stacks: StackUsage | None = None  # set by the engine's allocator if the stacks are large
         self.refused_memory = False
         self.for_host = False  # memory allocated now belongs to the host, and is not counted
         self.over: Limit | None = None  # the node or subtree limit that growth would have exceeded
@@ -418,6 +420,8 @@ class Fiber:
             del CURRENT[thread]
             self.cpu_ns += time.thread_time_ns() - begun - self.host_ns
             self.host_ns = 0
+            if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
+                self.over = self.stacks.charge(self) or self.over
 
     def _next_phase(self) -> bool:
         """Collect the finished future's result, and start the next phase. Return True after the last."""

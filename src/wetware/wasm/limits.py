@@ -49,7 +49,7 @@ class Limits:
     Sizes and durations may also be text: `Limits(memory="64MiB", cpu="250ms")` (`base/units.py`).
 
     Attributes:
-        memory: The maximum bytes in all memories and tables of the process.
+        memory: The maximum bytes in all memories, tables and native stacks of the process.
         deadline: The maximum wall-clock seconds from the spawn, including paused time; None for no limit.
         cpu: The maximum seconds of CPU time, including host calls; None for no limit.
         output: The maximum bytes written to stdout and stderr together; None for no limit.

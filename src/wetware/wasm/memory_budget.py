@@ -12,8 +12,9 @@ Invariants:
 4. A table element counts as 8 bytes, the size of a function reference in the engine. No other reference is
    larger.
 
-Stacks, globals and the heap of garbage-collected objects are not counted: the engine bounds them elsewhere or
-not at all. An engine with garbage collection enabled must bound that heap itself.
+Large native stacks share the memories' part of the limit (`stacks.py`). Globals and the heap of
+garbage-collected objects are not counted. An engine with garbage collection enabled must bound that heap
+itself.
 """
 
 from __future__ import annotations

@@ -1,35 +1,138 @@
-"""A pool of native stacks for fibers.
+"""Allocates the native stacks of fibers, and counts their resident pages as their process's memory.
 
-Mapping, touching and unmapping a stack takes a fifth of a short process's run time. Python interpreters,
-whose stacks are sixteen times as large, use wasmtime's own allocation.
+Stacks are pooled, because mapping, touching and unmapping one takes a fifth of a short process's run time.
 
 Invariants:
 
 1. Each stack has a guard page below it, so native code that recurses too deeply crashes instead of corrupting
    other memory.
-2. A pooled stack is not cleared, because no guest can read a native stack. Its used pages stay resident until
-   `rest` frees them.
+2. A pooled stack is not cleared, because no guest can read a native stack. At most `RETAINED_BYTES` of a
+   large stack stay resident in the pool.
 3. The engine calls on whichever thread polls or deletes a fiber. No exception may escape a callback.
+4. A stack larger than `FREE_BYTES` belongs to the process that was being polled when it was allocated
+   (`StackUsage`). A process has one for each of its wasmtime stores.
+5. Native code touches every page that it passes (stack probes), so a stack's resident pages are contiguous.
 """
 
 from __future__ import annotations
 
 import contextlib
 import ctypes
+import mmap
 import struct
 from collections import deque
-from typing import Final
+from threading import get_ident
+from typing import TYPE_CHECKING, Any, Final
 
+from wetware.process.reasons import Limit
 from wetware.wasm import capi
+from wetware.wasm.hostcall import CURRENT
 from wetware.wasm.memories import ANONYMOUS, PROT_NONE, READ_WRITE, map_pages, protect, refusal, unmap
 from wetware.wasm.written_pages import PAGE
 
-__all__ = ["MAX_POOLED_STACKS", "Stacks"]
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller
+
+__all__ = ["FREE_BYTES", "MAX_POOLED_STACKS", "StackUsage", "Stacks"]
 
 MAX_POOLED_STACKS: Final = 16
 """The maximum number of stacks pooled for reuse."""
+FREE_BYTES: Final = 2 << 20
+"""The amount of native stack that a process may use without being charged."""
+RETAINED_BYTES: Final = 256 << 10
+"""The part of an empty stack that stays resident, so that ordinary calls cause no page faults."""
+MEASURE_INTERVAL_NS: Final = 500_000
+"""The minimum CPU time between two measurements. It is enough to touch only a few MiB."""
+MEASURE_INTERVAL_PER_STACK_NS: Final = 100_000
+
+_WINDOW_BYTES: Final = 256 << 10
+"""The size of the range that one system call examines."""
+_MAP_GROWSDOWN: Final = 0x100
+"""Marks a mapping as a stack. Otherwise its whole size would count against a worker's `RLIMIT_DATA`."""
 
 _size = ctypes.c_size_t
+_libc: Final = ctypes.PyDLL(None)
+_madvise: Final = _libc.madvise
+_madvise.argtypes = (_size, _size, ctypes.c_int)
+_mincore: Final = _libc.mincore
+_mincore.argtypes = (_size, _size, ctypes.c_char_p)
+_Residency = ctypes.c_char * (_WINDOW_BYTES // PAGE)
+
+
+class _Stack:
+    """A stack that is in use. `depth` is the number of its bytes that are known to be resident."""
+
+    __slots__ = ("depth", "size", "top")
+
+    def __init__(self, top: int, size: int) -> None:
+        self.top, self.size, self.depth = top, size, 0
+
+    def measure(self) -> int:
+        """Update and return `depth`. Only the pages below the previous depth are examined."""
+        pages = _Residency()
+        while window := min(_WINDOW_BYTES, self.size - self.depth):
+            if _mincore(self.top - self.depth - window, window, pages):
+                break
+            untouched = pages.raw.find(1, 0, window // PAGE)
+            if untouched < 0:
+                break
+            self.depth += window - untouched * PAGE
+        return self.depth
+
+    def trim(self) -> None:
+        """Free the pages below `RETAINED_BYTES`. No call may be in progress on the stack."""
+        _madvise(self.top - self.size, self.size - RETAINED_BYTES, mmap.MADV_DONTNEED)
+        self.depth = min(self.depth, RETAINED_BYTES)
+
+
+class StackUsage:
+    """The large native stacks of one process, and the memory that it is charged for them.
+
+    As on Linux, the pages of a deep recursion stay resident after it has returned.
+
+    Attributes:
+        due_ns: The process's CPU time at which `charge` should be called next.
+    """
+
+    __slots__ = ("_charged", "_main", "_stacks", "due_ns")
+
+    def __init__(self) -> None:
+        self._stacks: set[_Stack] = set()
+        self._main: _Stack | None = None
+        self._charged = 0
+        self.due_ns = 0
+
+    def add(self, stack: _Stack) -> None:
+        """Start counting a stack. The first one is the main thread's."""
+        self._stacks.add(stack)
+        if self._main is None:
+            self._main = stack
+
+    def remove(self, stack: _Stack) -> None:
+        """Stop counting a stack. The next `charge` refunds it."""
+        self._stacks.discard(stack)
+
+    def charge(self, process: Caller) -> Limit | None:
+        """Measure the stacks, and charge or refund the difference.
+
+        Returns the process's memory limit if the stacks exceed it. The pages are already in use, so the
+        caller must then end the process.
+        """
+        stacks = tuple(self._stacks)
+        self.due_ns = process.cpu_ns + max(MEASURE_INTERVAL_NS, len(stacks) * MEASURE_INTERVAL_PER_STACK_NS)
+        more = max(0, sum([stack.measure() for stack in stacks]) - FREE_BYTES) - self._charged
+        if more and process.take_memory(more):
+            self._charged += more
+        elif (excess := process.memory_bytes + more - process.max_memory) > 0:
+            return Limit("memory", process.limits.memory + excess, process.limits.memory)
+        return None
+
+    def trim_main(self) -> None:
+        """Free the main thread's unused pages. Call this only between two calls, when its stack is empty."""
+        if self._main is not None and self._main in self._stacks:
+            self._main.trim()
+            if self._charged:
+                self.due_ns = 0
 
 
 class Stacks:
@@ -44,7 +147,9 @@ class Stacks:
 
     def __init__(self, size: int) -> None:
         self._size = size
+        self._is_large = size > FREE_BYTES
         self._pool: deque[int] = deque()  # top addresses, by which the engine identifies stacks
+        self._counted: dict[int, tuple[_Stack, StackUsage | None]] = {}  # by top address
         # Keep the callbacks alive, or the engine would call freed code.
         self._callbacks = (
             capi.NEW_STACK(self._new),
@@ -68,13 +173,25 @@ class Stacks:
         unmap(top - self._size - PAGE, self._size + PAGE)
 
     def _map(self) -> int:
-        bottom = map_pages(0, PAGE + self._size, PROT_NONE, ANONYMOUS) + PAGE
+        flags = ANONYMOUS | _MAP_GROWSDOWN if self._is_large else ANONYMOUS
+        bottom = map_pages(0, PAGE + self._size, PROT_NONE, flags) + PAGE
         try:
             protect(bottom, self._size, READ_WRITE)
         except OSError:
             self._unmap(bottom + self._size)
             raise
+        if self._is_large:  # with huge pages, every process would keep 2 MiB of its stack resident
+            _madvise(bottom, self._size, mmap.MADV_NOHUGEPAGE)
         return bottom + self._size
+
+    def _count(self, top: int) -> None:
+        """Assign a stack to the process that this thread is polling."""
+        fiber: Any = CURRENT.get(get_ident())
+        stack, usage = _Stack(top, self._size), None
+        if fiber is not None:
+            usage = fiber.stacks = fiber.stacks or StackUsage()
+            usage.add(stack)
+        self._counted[top] = stack, usage
 
     # --- engine callbacks ---
     def _new(self, _environment: int, _bytes: int, _zeroed: int, out: int) -> int:
@@ -83,6 +200,8 @@ class Stacks:
                 top = self._pool.pop()
             except IndexError:
                 top = self._map()
+            if self._is_large:
+                self._count(top)
             ctypes.memmove(out, struct.pack("Q", top) + self._functions, 24)
         except BaseException as error:  # noqa: BLE001 - invariant 3
             return refusal(f"cannot allocate a stack: {error}")
@@ -93,6 +212,11 @@ class Stacks:
         return top
 
     def _end(self, top: int) -> None:
+        if self._is_large:
+            stack, usage = self._counted.pop(top)
+            if usage is not None:
+                usage.remove(stack)
+            stack.trim()
         if len(self._pool) < MAX_POOLED_STACKS:
             self._pool.append(top)
         else:

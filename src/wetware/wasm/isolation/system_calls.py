@@ -32,6 +32,7 @@ _BASE_SYSCALLS: Final = {
     "read": (0, 63),
     "munmap": (11, 215),
     "madvise": (28, 233),
+    "mincore": (27, 232),  # for measuring native stacks
     "mremap": (25, 216),
     "brk": (12, 214),
     "clock_nanosleep": (230, 115),

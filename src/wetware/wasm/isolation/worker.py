@@ -135,6 +135,8 @@ class SingleFiberScheduler:
                 outcome = fiber.advance()
                 if self.slices is not None:
                     self.slices.end()
+                if fiber.over is not None:
+                    outcome, fiber.reason = ENDED, fiber.over
                 if outcome == BLOCKED:
                     fiber.flush_output()
                     if (held := fiber.held()) != self._held:

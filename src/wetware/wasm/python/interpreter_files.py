@@ -30,6 +30,7 @@ from wetware.wasm.linking.units import Units, units_of
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.merging import Shared
 from wetware.wasm.loading.types import MemoryType, TableType
+from wetware.wasm.python.c_stack import with_growing_stack
 from wetware.wasm.python.immortal import make_immortal
 from wetware.wasm.python.landmarks import Landmarks, find_landmarks
 from wetware.wasm.written_pages import HeldFile
@@ -96,7 +97,7 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
         raise BrokenError("componentize-py has built a Python whose memory is laid out in an unknown way")
     make_immortal(content)
     shared = Shared()
-    source = quicken(fuse(code, shared))
+    source = quicken(with_growing_stack(fuse(code, shared)))
     if optimize is not None:
         source = optimize(source)
     keep(path.with_suffix(".image"), content)

@@ -246,6 +246,8 @@ class PythonProgram(InstanceProgram):
     def rest(self, fiber: Guest, instance: int, error: int) -> int:
         """Make a process wait for its next request, with an empty stack."""
         fiber.keep.close()
+        if fiber.stacks is not None:
+            fiber.stacks.trim_main()
         if fiber.on_rest is not None and fiber.on_rest.prepared:
             take, fiber.on_rest = fiber.on_rest, None
             take(fiber)

@@ -1,0 +1,226 @@
+"""Rewrites the interpreter's core module so that its C stack grows on demand and cannot overflow unnoticed.
+
+Compiled C code keeps its stack in linear memory. The builder puts that stack into the first MiB, with static
+data directly above it, so it cannot be enlarged in place. Instead, when Python code is called with little
+stack left, it continues on a *segment* from `malloc`. So only deep recursions need more memory.
+
+Invariants:
+
+1. Each instance has a *floor*: the lowest address of the stack in use. A function whose frame would lie below
+   the floor traps before it writes anything. Below a segment or a thread's stack is the heap.
+2. CPython's limits in the thread state describe the stack in use, so it raises `RecursionError` before the
+   floor is reached, and frees deeply nested containers iteratively.
+3. Every function that compares the stack pointer with those limits has a frame. Otherwise a recursion would
+   never move the stack pointer, and would continue until the native stack is exhausted.
+4. Functions and globals are only appended, so no index changes.
+
+Source: CPython 3.14, `Python/ceval.c` and `Include/internal/pycore_tstate.h`; LLVM,
+`WebAssemblyFrameLowering.cpp`.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import BrokenError
+from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
+from wetware.wasm.engine import wat_to_wasm
+from wetware.wasm.linking.shared_library import GLOBAL, SharedLibrary
+from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, signed_leb
+from wetware.wasm.loading.merging import STACK
+from wetware.wasm.loading.module import read_module
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+__all__ = ["MAX_SEGMENTS", "SEGMENT_BYTES", "with_growing_stack"]
+
+FLOOR: Final = "ww:stack-floor"
+"""The name under which the interpreter exports the floor."""
+SEGMENT_BYTES: Final = 1 << 20
+MAX_SEGMENTS: Final = 3
+"""The maximum number of segments per thread, in addition to its first stack."""
+MIN_FREE_BYTES: Final = 128 << 10
+"""Python code continues on a new segment if less than this is left for the C functions that it calls."""
+
+_MIN_FRAME_BYTES: Final = 16
+_TOP, _SOFT_LIMIT, _HARD_LIMIT = 708, 712, 716
+"""The offsets of `c_stack_top`, `c_stack_soft_limit` and `c_stack_hard_limit` in a thread state."""
+_MARGIN_BYTES: Final = 8192
+"""The distance from the end of a stack to the hard limit, and from there to the soft limit."""
+_EVALUATE: Final = "_PyEval_EvalFrameDefault"
+_INITIALIZE_LIMITS: Final = "_Py_InitializeRecursionLimits"
+
+_FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION, _CODE_SECTION = 3, 6, 7, 10
+_GLOBAL_GET, _GLOBAL_SET, _I32_CONST = b"\x23", b"\x24", b"\x41"
+_NO_PARAMETERS_OR_RESULTS: Final = b"\x60\0\0"
+_LEB: Final = rb"[\x80-\xff]{0,4}[\x00-\x7f]"
+
+_CONTINUE_ON_SEGMENT: Final = f"""
+    (param $state i32) (param $frame i32) (param $throw i32) (result i32)
+    (local $segment i32) (local $pointer i32) (local $floor i32) (local $spare i32)
+    (local $top i32) (local $limits i64) (local $result i32)
+    (local.set $pointer (global.get {{pointer}}))
+    (local.set $floor (global.get {{floor}}))
+    (local.set $spare (global.get {{spare}}))
+    (local.set $top (i32.load offset={_TOP} (local.get $state)))
+    (local.set $limits (i64.load offset={_SOFT_LIMIT} align=4 (local.get $state)))
+    (if (local.tee $segment (call {{malloc}} (i32.const {SEGMENT_BYTES})))
+      (then
+        (global.set {{spare}} (i32.sub (local.get $spare) (i32.const 1)))
+        (global.set {{floor}} (local.get $segment))
+        (global.set {{pointer}} (i32.add (local.get $segment) (i32.const {SEGMENT_BYTES})))
+        ;; CPython reports the distance from the top as the stack in use.
+        (i32.store offset={_TOP} (local.get $state)
+          (i32.add (global.get {{pointer}}) (i32.sub (local.get $top) (local.get $pointer))))
+        (i32.store offset={_SOFT_LIMIT} (local.get $state)
+          (i32.add (local.get $segment) (i32.const {2 * _MARGIN_BYTES})))
+        (i32.store offset={_HARD_LIMIT} (local.get $state)
+          (i32.add (local.get $segment) (i32.const {_MARGIN_BYTES}))))
+      ;; Out of memory: use the rest of this stack. Without this, the call below would return here.
+      (else (global.set {{spare}} (i32.const 0))))
+    (local.set $result (call {{evaluate}} (local.get $state) (local.get $frame) (local.get $throw)))
+    (global.set {{pointer}} (local.get $pointer))
+    (global.set {{floor}} (local.get $floor))
+    (global.set {{spare}} (local.get $spare))
+    (i32.store offset={_TOP} (local.get $state) (local.get $top))
+    (i64.store offset={_SOFT_LIMIT} align=4 (local.get $state) (local.get $limits))
+    (call {{free}} (local.get $segment))
+    (local.get $result)"""
+
+_BEFORE_EVALUATING: Final = f"""
+    (if (i32.lt_u (global.get {{pointer}}) (i32.add (global.get {{floor}}) (i32.const {MIN_FREE_BYTES})))
+      (then (if (global.get {{spare}})
+        (then (return (call {{continue_on_segment}} (local.get 0) (local.get 1) (local.get 2)))))))"""
+
+# CPython calls this function when a thread starts, and finds the thread's stack there.
+_INITIALIZE_FLOOR: Final = f"""
+    (param $state i32) (local $floor i32)
+    (call {{initialize_limits}} (local.get $state))
+    (local.set $floor
+      (i32.sub (i32.load offset={_HARD_LIMIT} (local.get $state)) (i32.const {_MARGIN_BYTES})))
+    ;; A thread state that is created on a segment has the limits of the thread's first stack.
+    (if (i32.and (i32.eq (global.get {{spare}}) (i32.const {MAX_SEGMENTS}))
+                 (i32.lt_u (local.get $floor) (global.get {{pointer}})))
+      (then (global.set {{floor}} (local.get $floor))))"""
+
+# The same trap as for a stack that ends at address 0.
+_OVERFLOW: Final = "(drop (i32.load (i32.const -1))) (unreachable)"
+
+
+def with_growing_stack(component: bytes) -> bytes:
+    """Return the interpreter's component with its largest core module rewritten.
+
+    Raises:
+        BrokenError: The module is not the CPython that this file describes.
+    """
+    place = max(filter(None, IndexSpaces(component).modules), key=lambda each: each.end - each.start)
+    try:
+        module = _rewrite(component[place.start : place.end])
+    except (LookupError, ValueError) as error:
+        raise BrokenError(f"componentize-py has built a Python with an unknown C stack: {error}") from None
+    return b"".join([component[: place.begin], *section(CORE_MODULE, module), component[place.end :]])
+
+
+def _rewrite(module: bytes) -> bytes:
+    info, interface = read_module(module), SharedLibrary.read("interpreter", module, interface=True)
+    exported = {name: index for name, (_, index) in interface.exports.items()}
+    bodies, first = _bodies(module), len(info.imported_functions)
+    evaluate, initialize = exported[_EVALUATE] - first, exported[_INITIALIZE_LIMITS] - first
+    if any(_I32_CONST + signed_leb(at) not in bodies[initialize] for at in (_TOP, _SOFT_LIMIT, _HARD_LIMIT)):
+        raise ValueError("the thread state has a different layout")
+    added = first + len(bodies)
+    indices = {
+        "pointer": exported[STACK],
+        "floor": info.globals,
+        "spare": info.globals + 1,
+        "malloc": exported["malloc"],
+        "free": exported["free"],
+        "evaluate": exported[_EVALUATE],
+        "initialize_limits": added,
+        "continue_on_segment": added + 1,
+    }
+    frames = _FrameChecks(indices["pointer"], indices["floor"], overflow=added + 2)
+    bodies = [frames.checked(body) for body in bodies]
+    bodies[evaluate] = _prepend(bodies[evaluate], _assemble(_BEFORE_EVALUATING.format(**indices))[1:-1])
+    bodies += [bodies[initialize], _assemble(_CONTINUE_ON_SEGMENT.format(**indices)), _assemble(_OVERFLOW)]
+    bodies[initialize] = _assemble(_INITIALIZE_FLOOR.format(**indices))
+    types = (
+        *(interface.functions[initialize], interface.functions[evaluate]),
+        interface.types.index(_NO_PARAMETERS_OR_RESULTS),
+    )
+    appended = {
+        _FUNCTION_SECTION: [leb(each) for each in types],
+        _GLOBAL_SECTION: [b"\x7f\1" + _I32_CONST + signed_leb(each) + b"\x0b" for each in (0, MAX_SEGMENTS)],
+        _EXPORT_SECTION: [export_entry(FLOOR, GLOBAL, indices["floor"])],
+    }
+    pieces: list[Buffer] = [module[:8]]
+    for each in info.sections:
+        if each.id == _CODE_SECTION:
+            pieces += section(each.id, _vector([leb(len(body)) + body for body in bodies]))
+        elif each.id in appended:
+            cursor, more = Cursor(module, each.content, each.end), appended[each.id]
+            count = leb(cursor.unsigned() + len(more))
+            pieces += section(each.id, b"".join([count, module[cursor.pos : each.end], *more]))
+        else:
+            pieces.append(module[each.start : each.end])
+    return b"".join(pieces)
+
+
+class _FrameChecks:
+    """Adds the floor check to functions, given the indices of two globals and of the function that traps."""
+
+    def __init__(self, pointer: int, floor: int, overflow: int) -> None:
+        self._read, self._write = _GLOBAL_GET + leb(pointer), _GLOBAL_SET + leb(pointer)
+        self._floor, self._overflow = _GLOBAL_GET + leb(floor), leb(overflow)
+        # The two prologues that LLVM emits: `i32.const SIZE; i32.sub`, or `local.set` if there is no frame.
+        self._prologue = re.compile(re.escape(self._read) + rb"(?:(\x41" + _LEB + rb")\x6b|\x21)")
+
+    def checked(self, body: bytes) -> bytes:
+        """Return a function body that checks its frame against the floor, if it uses the stack."""
+        prologue = self._prologue.match(body, _first_instruction(body))
+        if prologue is None:
+            return body
+        if prologue[1]:
+            return _prepend(body, self._check(prologue[1]))
+        if body.count(self._read) > 1 or self._write not in body:
+            return body  # it would not restore the stack pointer from its own copy
+        size = _I32_CONST + signed_leb(_MIN_FRAME_BYTES)
+        copied = Cursor(body, prologue.end(), len(body))
+        copied.unsigned()
+        frame = self._check(size) + self._read + size + b"\x6b" + self._write
+        return body[: copied.pos] + frame + body[copied.pos :]
+
+    def _check(self, size: bytes) -> bytes:
+        """Encode `if pointer < floor + size: overflow()`."""
+        return self._read + self._floor + size + b"\x6a\x49\x04\x40\x10" + self._overflow + b"\x00\x0b"
+
+
+def _vector(entries: Sequence[bytes]) -> bytes:
+    return leb(len(entries)) + b"".join(entries)
+
+
+def _bodies(module: bytes) -> list[bytes]:
+    """Return the bodies of a module's functions, each with its local variables."""
+    code = next(each for each in read_module(module).sections if each.id == _CODE_SECTION)
+    cursor = Cursor(module, code.content, code.end)
+    return [module[cursor.skip(cursor.unsigned()) : cursor.pos] for _ in range(cursor.unsigned())]
+
+
+def _assemble(function: str) -> bytes:
+    """Convert a function from the text format to a body. Its indices are not validated."""
+    return _bodies(wat_to_wasm(f"(module (func {function}))".encode()))[0]
+
+
+def _first_instruction(body: bytes) -> int:
+    cursor = Cursor(body, 0, len(body))
+    for _ in range(cursor.unsigned()):  # groups of local variables: a count and a type
+        cursor.unsigned()
+        cursor.byte()
+    return cursor.pos
+
+
+def _prepend(body: bytes, instructions: bytes) -> bytes:
+    at = _first_instruction(body)
+    return body[:at] + instructions + body[at:]
