@@ -36,7 +36,7 @@ async def test_job_items_and_secrets_are_hidden_from_accounts_with_the_blobs_gra
             for cid in cids:
                 assert not await bob.blobs.remove(cid)
                 for call in (bob.blobs.read(cid), bob.blobs.fetch(cid), bob.store.put("k", "v", blobs=[cid])):
-                    with pytest.raises(RemoteError, match=r"is not here|no reachable node has"):
+                    with pytest.raises(RemoteError, match=r"is not on this node|no reachable node has"):
                         await call
 
 
@@ -66,7 +66,7 @@ async def test_tenant_reads_own_blobs_on_any_node_and_shared_blobs_if_granted(tm
         assert await far.blobs.read(own, "f") == b"own"
         assert await bob.blobs.read(public) == b"all"
         for call in (ada.blobs.read(public), bob.blobs.read(own, "f")):
-            with pytest.raises(RemoteError, match="is not here"):
+            with pytest.raises(RemoteError, match="is not on this node"):
                 await call
         assert await bob.blobs.put(tmp_path / "d") == own  # by sending the content
         assert await bob.blobs.read(own, "f") == b"own"

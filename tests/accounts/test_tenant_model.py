@@ -82,7 +82,7 @@ class Tenant:
         if content in self.blobs:
             assert await self.user.blobs.read(CIDS[content]) == content
         else:
-            with pytest.raises(RemoteError, match="is not here"):
+            with pytest.raises(RemoteError, match="is not on this node"):
                 await self.user.blobs.read(CIDS[content])
 
     async def spawn(self, *_):

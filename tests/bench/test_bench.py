@@ -247,7 +247,7 @@ def test_command_writes_html_and_json_reports(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("out", "why"), [("x.json", "the report is an HTML file"), ("no/x.html", "cannot be written")]
+    ("out", "why"), [("x.json", "it must be an HTML file"), ("no/x.html", "cannot be written")]
 )
 def test_unwritable_report_path_fails_before_measuring(out, why, tmp_path, capsys):
     assert run_command_line(["bench", "--out", str(tmp_path / out), "guard"]) == 1

@@ -64,5 +64,5 @@ def test_invalid_rules_are_rejected(rules, text, problem):
 def test_missing_rules_file_or_log_folder_is_reported(rules, tmp_path):
     with pytest.raises(CommandError, match="cannot read the rules"):
         apply_leash_file(None, None, tmp_path / "nothing.toml")
-    with pytest.raises(CommandError, match="cannot write the record"):
+    with pytest.raises(CommandError, match="cannot write the audit log"):
         apply_leash_file(Http("example.org"), None, rules('[http]\nrecord = "no/such/folder.log"'))

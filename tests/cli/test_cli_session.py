@@ -26,11 +26,11 @@ async def test_session_can_be_listed_forked_exported_imported_and_removed(ww, tm
     assert listed["name"] == "ada"
     assert json.loads(session("show", "ada", "--json"))["files"] == ["a.txt"]
     assert session("fork", "ada", "eve") == "eve\n"
-    assert "there is a session 'eve' already" in session("fork", "ada", "eve", code=1)
+    assert "a session named 'eve' already exists" in session("fork", "ada", "eve", code=1)
     session("export", "eve", tmp_path / "eve.session")
     assert "cannot write" in session("export", "eve", tmp_path / "eve.session", code=1)
     assert "not found" in session("rm", "eve", "nobody", code=127)
-    assert "no saved session is called 'eve'" in session("show", "eve", code=127)
+    assert "no saved session is named 'eve'" in session("show", "eve", code=127)
     assert session("import", tmp_path / "eve.session", "bob", blobs=there) == "bob\n"
     (tmp_path / "cut").write_bytes((tmp_path / "eve.session").read_bytes()[:100_000])
     assert "cannot be read as a session" in session("import", tmp_path / "cut", blobs=there, code=1)

@@ -251,7 +251,7 @@ def test_unsafe_directory_error_includes_the_remedy(tmp_path):
     own.mkdir(parents=True, mode=0o700)
     above.chmod(0o777)
     with pytest.raises(
-        UnsafeDirectoryError, match=r"chmod go-w '.*/a b', or name another directory in WW_DATA"
+        UnsafeDirectoryError, match=r"chmod go-w '.*/a b', or set WW_DATA to another directory"
     ):
         private_directory(own, variable="WW_DATA", readable=False)
     above.chmod(0o755)

@@ -91,7 +91,7 @@ async def test_numbered_spawn_prepends_pid_ppid_and_cid_to_arguments(there, c_pr
 
 
 async def test_ungranted_view_cannot_be_delegated(there, here):
-    with pytest.raises(LocalError, match="cannot grant a view"):
+    with pytest.raises(LocalError, match="cannot grant the cluster view"):
         await there.spawn(SLEEP, view=True)
     assert here.ps() == []
 

@@ -125,7 +125,7 @@ async def test_invalid_introductions_are_refused(cluster):
     one, _ = await offering(cluster, 0, client)
     here, there, away = (member.me for member in cluster.members)
     for node in (here, there):
-        with pytest.raises(RemoteError, match="no longer held"):
+        with pytest.raises(RemoteError, match="references to it were released"):
             await client.node.introduce(Imposter(node.binary, bytes(16), 2))
     with pytest.raises(RemoteError, match="cannot reach other nodes"):
         async with Cluster(1) as alone:

@@ -317,7 +317,7 @@ async def test_only_the_deciding_node_may_order_links(world):
     to_the_first = await world.members[follows].peering(world.members[decides].me)
     references = [bytes((await process.capability.address()).reference) for process in (one, two)]
     end = (await to_the_first.process(reference=references[decides])).end
-    with pytest.raises(RemoteError, match="this node coordinates"):
+    with pytest.raises(RemoteError, match="this one orders the links"):
         await end.link(id=1, pid=2, witness=_Witness())
     with pytest.raises(RemoteError, match="the calling node coordinates"):
         await to_the_other.decide(reference=references[follows], linked=True, id=1, pid=2, end=end)
@@ -344,9 +344,9 @@ async def test_forged_process_address_is_rejected(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     guess = bytes(16)
     for node in (world.members[0].me, world.members[1].me):
-        with pytest.raises(RemoteError, match="no longer held"):
+        with pytest.raises(RemoteError, match="references to it were released"):
             await one.link(Imposter(node.binary, guess, two.pid))
-        with pytest.raises(RemoteError, match="no longer held"):
+        with pytest.raises(RemoteError, match="references to it were released"):
             await one.unlink(Imposter(node.binary, guess, two.pid))
     with pytest.raises(RemoteError, match="same cluster"):
         await one.link(Imposter(b"", guess, two.pid))

@@ -151,7 +151,7 @@ async def test_login_times_out_without_a_signature(place, monkeypatch):
 
     async with Vat() as vat:
         _, terminal = await at_the_terminal(vat, place, node, ANNA)
-        with pytest.raises(RemoteError, match="did not sign in time"):
+        with pytest.raises(RemoteError, match="was not signed in time"):
             await terminal.login(account=Silent())
 
 

@@ -169,7 +169,7 @@ def test_a_refused_spawn_changes_nothing():
 
 
 def test_unknown_event_is_an_internal_error():
-    with pytest.raises(InternalError, match="unknown stimulus for the process table: str"):
+    with pytest.raises(InternalError, match="unknown event for the process table: str"):
         ProcessTable().handle("spawn")
 
 

@@ -212,16 +212,16 @@ def answer_reads_before_their_index_is_applied(monkeypatch):
 
 
 FAULTS = [
-    (forget_syncs, "durability|promises|damage|storage has lost"),
-    (forget_votes, "durability|promises|election safety"),
+    (forget_syncs, "durability|write-ahead|damage|storage has lost"),
+    (forget_votes, "durability|write-ahead|election safety"),
     (read_at_once, "linearizability"),
     (execute_again, "linearizability|state-machine safety"),
     (forget_sessions_in_snapshots, "state-machine safety|linearizability|told Answer"),
     (count_half_as_majority, "quorum durability|leader completeness|state-machine safety"),
     (match_anything, "log matching|state-machine safety|quorum durability"),
     (vote_for_anyone, "leader completeness|committed entry|state-machine safety"),
-    (lead_before_the_own_vote_is_stored, "promises|election safety|log matching"),
-    (acknowledge_before_the_write, "promises|quorum durability"),
+    (lead_before_the_own_vote_is_stored, "write-ahead|election safety|log matching"),
+    (acknowledge_before_the_write, "write-ahead|quorum durability"),
     (answer_reads_before_their_index_is_applied, "linearizability"),
 ]
 # Slow disks and a fast network, for bugs that random options would need many seeds to find.

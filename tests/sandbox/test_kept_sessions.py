@@ -71,7 +71,7 @@ async def test_sessions_are_found_and_removed_by_name_or_cid(node, tmp_path):
     kept.remove(str(saved))
     assert kept.find(str(saved)).name == "ada"  # by its CID, as long as it has a name
     kept.remove("ada")
-    with pytest.raises(NoSessionError, match="no saved session is called 'ada'"):
+    with pytest.raises(NoSessionError, match="no saved session is named 'ada'"):
         kept.remove("ada")
     assert kept.all() == []
     async with node.interpreter() as python:

@@ -56,7 +56,7 @@ async def test_native_exception_traps_only_that_snippet(node, tmp_path):
         await python.run("x = 1")
         result = await python.run("import throwing._fast")
         assert "St9bad_alloc, in the native module throwing/_fast" in str(result.reason)
-        with pytest.raises(ClosedError, match=r"throwing/_fast.* make another one"):
+        with pytest.raises(ClosedError, match=r"throwing/_fast.* create a new one"):
             await python.run("x")
 
 

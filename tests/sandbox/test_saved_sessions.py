@@ -301,7 +301,7 @@ async def test_other_accounts_cannot_read_a_session(node):
         saved = await python.save()
     others = Blobs(node.guests.blobs.handle("ada"))
     assert await others.list() == []
-    with pytest.raises(RemoteError, match="is not here"):
+    with pytest.raises(RemoteError, match="is not on this node"):
         await others.read(saved.cid, "session.json")
     assert await node.blobs.read(saved.cid, "session.json")
 

@@ -67,11 +67,11 @@ async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
                     pass
         for number in range(2):
             other = await world.client(number)
-            with pytest.raises(WetwareError, match="no saved session of this account"):
+            with pytest.raises(WetwareError, match="this account has no saved session"):
                 async with other.interpreter(start=str(saved)):
                     pass
         await one.sessions.remove(saved)
-        with pytest.raises(WetwareError, match="no saved session of this account"):
+        with pytest.raises(WetwareError, match="this account has no saved session"):
             await one.sessions.find(str(saved))
 
 

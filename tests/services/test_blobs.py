@@ -117,7 +117,7 @@ async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
                 other.capability.held(cid=cid.binary),
             )
             for call in calls:
-                with pytest.raises(WetwareError, match=r"is not here|does not have it"):
+                with pytest.raises(WetwareError, match=r"is not on this node|does not have it"):
                     await call
             assert await world.nodes[number].blobs.read(cid, "pages/0") == b"password"
 

@@ -352,7 +352,7 @@ async def test_receive_fails_when_the_last_sender_dies(place):
     await turns()
     place.vats.pop()  # it exports a handle
     assert await receiver.receive() == "a"
-    with pytest.raises(BrokenError, match="no holder is left that could send to it"):
+    with pytest.raises(BrokenError, match="nobody else holds a handle that can send to it"):
         await receiver.receive()
 
 
@@ -363,7 +363,7 @@ async def test_send_fails_when_the_last_receiver_dies(place):
     await turns()
     assert not sending.done()
     release(channel.capability)
-    with pytest.raises(BrokenError, match="no holder is left that could receive from it"):
+    with pytest.raises(BrokenError, match="nobody else holds a handle that can receive from it"):
         await sending
 
 

@@ -275,7 +275,7 @@ WRONG = {
     EMPTY + b"\5\3\1\x10\1": (MalformedModuleError, "flags 0x10"),
     EMPTY + b"\5\4\1\x08\1\7": (MalformedModuleError, r"pages of 2\^7"),
     EMPTY + b"\5\2\x7f\0": (ModuleTooLargeError, None),
-    EMPTY + b"\4\4\1\x7f\0\1": (MalformedModuleError, "table of numbers"),
+    EMPTY + b"\4\4\1\x7f\0\1": (MalformedModuleError, "not a reference type"),
     EMPTY + b"\7\4\1\0\7\0": (MalformedModuleError, "kind 0x07"),
     EMPTY + b"\0\0": (MalformedModuleError, "custom section ends"),
     EMPTY + b"\0\2\5a": (MalformedModuleError, "custom section ends"),

@@ -178,7 +178,7 @@ def test_jobs_are_filtered_and_paged_newest_first(records):
     assert records.names(state="failed", offset=PAGE_SIZE) == ["Job9", "Job7", "Job5", "Job3", "Job1"]
     assert records.names(state="done", search="job5") == [f"Job{number}" for number in range(58, 49, -2)]
     assert records.names(offset=1000) == records.names(state="no such state") == []
-    with pytest.raises(LocalError, match="unknown list"):
+    with pytest.raises(LocalError, match="unknown kind of record"):
         records.names("cars")
 
 

@@ -48,7 +48,7 @@ def test_record_keys_are_parsed_into_queue_kind_and_name():
 
 @pytest.mark.parametrize("fields", [{"form": 2}, {"form": 1, "new": 3}, {"form": 1, "begun": "x"}, 7])
 def test_damaged_or_newer_record_raises(fields):
-    with pytest.raises(LocalError, match="a record of work is"):
+    with pytest.raises(LocalError, match="a stored job, service or function record"):
         Job.read(plain_data.encode(fields))
 
 

@@ -80,7 +80,7 @@ class AccountsServer(Accounts_Server):
         try:
             arguments = dict(plain_data.decode(bytes(spec)))
         except (ValueError, TypeError, RecursionError):
-            raise LocalError("invalid spec: send a mapping as plain data") from None
+            raise LocalError("invalid request: `spec` must be a mapping, encoded as plain data") from None
         return {"reason": await self._refusal(str(self._account), arguments)}
 
     async def list(self, *, context: Any) -> Any:

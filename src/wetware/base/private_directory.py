@@ -71,7 +71,7 @@ def cache_root() -> Path:
             return Path(chosen).expanduser().absolute()
         return (xdg_directory(os.environ, "XDG_CACHE_HOME") or Path.home() / ".cache") / "wetware"
     except RuntimeError:
-        raise UnsafeDirectoryError("this user has no home directory: name a directory in WW_CACHE") from None
+        raise UnsafeDirectoryError("this user has no home directory: set WW_CACHE to a directory") from None
 
 
 def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool = True) -> Path:
@@ -85,14 +85,14 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
     Raises:
         UnsafeDirectoryError: another user could write to it, it is not a directory, or it cannot be created.
     """
-    other = f"name another directory in {variable}"
+    other = f"set {variable} to another directory"
     try:
         made = _create_directory(path)
         real = path.resolve(strict=True)
         problem = _describe_problem(real, own=True, readable=readable)
         if problem and made:
             raise UnsafeDirectoryError(
-                f"{problem}, and its file system changes neither owners nor modes; {other}, on another one"
+                f"{problem}, and its file system ignores chown and chmod; {other}, on another file system"
             )
         for above in real.parents:
             problem = problem or _describe_problem(above, own=False, readable=True)
@@ -191,13 +191,13 @@ def secret_in(directory: Path) -> bytes:
             secret = b""
         except OSError as error:
             raise UnsafeDirectoryError(
-                f"{path} cannot be read: {error.strerror}; remove it, or name another WW_CACHE"
+                f"{path} cannot be read: {error.strerror}; remove it, or set WW_CACHE to another directory"
             ) from None
         if len(secret) == _SECRET_BYTES:
             return secret
         _make_secret(path, replace=bool(secret))
     raise UnsafeDirectoryError(
-        f"{path} cannot be used to store a secret; remove it, or name another WW_CACHE"
+        f"{path} cannot be used to store a secret; remove it, or set WW_CACHE to another directory"
     )
 
 
@@ -209,7 +209,7 @@ def _make_secret(path: Path, *, replace: bool) -> None:
     try:
         write_private(path, secrets.token_bytes(_SECRET_BYTES), replace=replace)
     except LocalError as error:
-        raise UnsafeDirectoryError(f"{error}; name another directory in WW_CACHE") from None
+        raise UnsafeDirectoryError(f"{error}; set WW_CACHE to another directory") from None
 
 
 def overlap(one: Path, other: Path) -> bool:

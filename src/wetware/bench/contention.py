@@ -117,7 +117,7 @@ async def _serve_site(found: Path, pages: int) -> AsyncIterator[str]:
         assert process.stdout is not None
         line = (await process.stdout.readline()).decode()
         if not line:
-            raise LocalError("the site for the crawler did not start")
+            raise LocalError("the crawler's test site did not start")
         yield line.split()[-1]
     finally:
         await end(process, signal.SIGKILL)

@@ -108,7 +108,7 @@ async def _start_timeout() -> AsyncIterator[None]:
             yield
     except TimeoutError:
         raise LocalError(
-            f"nodes for the measurement did not find each other within {_START_TIMEOUT_SECONDS:g} seconds"
+            f"the benchmark nodes did not discover each other within {_START_TIMEOUT_SECONDS:g} seconds"
         ) from None
 
 

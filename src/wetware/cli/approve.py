@@ -180,7 +180,7 @@ def _build_answer(question: Question, answer: str, reason: str | None) -> object
     # To a function that called `ask`, a mapping would be true even if it said no.
     if not question.approval or not isinstance(value, bool):
         raise click.UsageError(
-            "a reason can only follow yes or no to a function's `approve`: give one answer, in quotes"
+            "this request does not take a reason: pass a single answer, and quote it if it has spaces"
         )
     return {"approved": value, "reason": reason}
 

@@ -100,7 +100,8 @@ def bench(*, parts: tuple[str, ...], quick: bool, out: Path) -> BenchResult:
     """  # noqa: D301 - \b stops click from rewrapping lines
     if out.suffix == ".json":
         raise CommandError(
-            f"{out}: the report is an HTML file", hint="the raw data is saved next to it, as .json"
+            f"invalid report path {out}: it must be an HTML file",
+            hint="the raw data is saved next to it, as .json",
         )
     # fail now, not after minutes of measuring
     if not os.access(out if out.exists() else out.parent, os.W_OK):

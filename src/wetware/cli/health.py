@@ -41,7 +41,7 @@ def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
 
 async def _call_monitor(call: Callable[[Monitor], Awaitable[T]], node: RemoteNode) -> T:
     if not node.session.accounts:
-        raise UnimplementedError("the node has no accounts")
+        raise UnimplementedError("the node does not support account administration")
     return await call((await node.session.accounts._as(Accounts).monitor()).monitor)  # noqa: SLF001 - a cast
 
 

@@ -173,5 +173,5 @@ def _recorder(name: str, folder: Path) -> Callable[[LeashedCall], None]:
     try:
         write("")
     except OSError as error:
-        raise CommandError(f"cannot write the record {path}: {error.strerror}") from None
+        raise CommandError(f"cannot write the audit log {path}: {error.strerror}") from None
     return lambda call: write(f"{time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(call.began))} {call}\n")

@@ -221,7 +221,7 @@ def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> Nod
             exit_code=ExitCode.USAGE,
         )
     raise NoNodeError(
-        f"no node of the cluster is called {name!r}",
+        f"no node of the cluster is named {name!r}",
         exit_code=ExitCode.USAGE,
         hint="`ww ls` lists the nodes; identify one by its host, its meta name, or a prefix of its id"
         + (f" of at least {min_prefix} characters" if min_prefix > 1 else ""),

@@ -68,7 +68,9 @@ class Programs:
                 raise LocalError(_CLOSED)
             # To a function that called `ask`, a mapping would be true even if it said no.
             if not request.approval or not isinstance(answer, bool):
-                raise LocalError("this request takes yes, no or a text: use Reply, or clear the text")
+                raise LocalError(
+                    "this request takes either yes/no or a text reply: click Reply, or clear the text field"
+                )
             answer = {"approved": answer, "reason": reason}
         if not await self._requests.answer(question, answer):
             raise LocalError(_CLOSED)

@@ -67,7 +67,9 @@ class Offer:
         if channel is None:
             raise LocalError("this process cannot offer a capability: it was spawned without a channel")
         if channel.claimed and process.connection is None:
-            raise LocalError("this process cannot offer a capability: its spawner reads its channel (`raw`)")
+            raise LocalError(
+                "this process cannot offer a capability: it was spawned with a raw channel instead of RPC"
+            )
         answer: asyncio.Future[Client | ExitReason] = asyncio.get_running_loop().create_future()
         process.executor.apply(Monitor(process.entry, answer))
         self._waiting.append(answer)

@@ -313,7 +313,9 @@ class Executor:
 
     def _begin(self, spawn: Spawn) -> None:
         if self._handling:  # pragma: no cover - no instruction spawns a process
-            raise RuntimeError("spawn in the middle of an instruction")
+            raise RuntimeError(
+                "cannot spawn while the executor is handling another process table instruction"
+            )
         self._carry_out(self.table.handle(spawn))
         self._process_stimuli()
 

@@ -193,7 +193,7 @@ class Links:
             return None
         found = self._remote_nodes.addressed(reference)
         if found is None:
-            raise FailedError("no such process on this node, or it is no longer held")
+            raise FailedError("no such process on this node, or all references to it were released")
         return found
 
     # --- as the coordinator ---
@@ -386,6 +386,6 @@ class LinkEndServer(LinkEnd_Server):
 
     async def link(self, *, id: int, pid: int, witness: Witness, context: Any) -> Any:  # noqa: A002 - the schema's name
         if self._links.is_coordinator_for(self._peer):
-            raise FailedError("protocol error: this node coordinates the links between the two nodes")
+            raise FailedError("protocol error: of the two nodes, this one orders the links, not the caller")
         name = ForeignProcess(self._peer.text, id, pid)
         return {"half": self._links.make(self._process, name, witness)}

@@ -105,5 +105,5 @@ class PeeringServer(Peering_Server):
     def _process_by_reference(self, reference: Any) -> ProcessFacade:
         found = self._guests.remote_nodes.addressed(bytes(reference))
         if found is None:
-            raise FailedError("no such process on this node, or it is no longer held")
+            raise FailedError("no such process on this node, or all references to it were released")
         return found

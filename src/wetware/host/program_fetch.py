@@ -313,7 +313,7 @@ class _Search:
         return cid == self._cid
 
     def _failure_message(self) -> str:
-        start = f"bytecode for cid {self._cid} not found: it is not here, and "
+        start = f"bytecode for cid {self._cid} not found: it is not on this node, and "
         if not self._failures:
             return start + "there is no other node to ask; upload it first"
         reasons = [f"{name} {why}" for name, why in self._failures.items()]

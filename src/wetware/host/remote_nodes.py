@@ -146,7 +146,7 @@ class RemoteNodes:
         """Return the capability that a local process offers. Raises the same errors as `introduce`."""
         found = self.addressed(reference)
         if found is None:
-            raise FailedError("no such process on this node, or it is no longer held")
+            raise FailedError("no such process on this node, or all references to it were released")
         return await found.process.capability()
 
     # --- programs ---

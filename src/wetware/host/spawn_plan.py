@@ -133,7 +133,7 @@ def plan_of(
         for directory in dirs:
             if cache is not None and cache.overlaps(directory.host):
                 raise LocalError(
-                    f"{directory.host} holds native code that this program trusts ({cache.directory}); "
+                    f"{directory.host} contains the compilation cache ({cache.directory}); "
                     "grant another directory, or move the cache with WW_CACHE"
                 )
     capabilities = plan["capabilities"] = with_network(

@@ -68,7 +68,7 @@ class Terminal(Terminal_Server):
             async with asyncio.timeout(LOGIN_TIMEOUT):
                 signed = (await account.sign(challenge=login.challenge)).signed
         except TimeoutError:
-            raise LoginError("the account did not sign in time: log in again") from None
+            raise LoginError("the login challenge was not signed in time: log in again") from None
         finally:
             self._pending -= 1
         name = login.finish(bytes(signed), loop.time())

@@ -145,7 +145,7 @@ class ClusterNames:
                     raise
                 if self._lease == lease:  # the lease expired while this node was partitioned
                     self._lease = 0
-        raise AssertionError("the second attempt has returned or raised")
+        raise AssertionError("unreachable: the last attempt always returns or raises")
 
     async def delete(self, name: str, version: int) -> bool:
         """See `SharedNames.delete`."""

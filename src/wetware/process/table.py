@@ -187,7 +187,7 @@ class ProcessTable:
         """
         handler = self._handlers.get(type(stimulus))
         if handler is None:
-            raise InternalError(f"unknown stimulus for the process table: {type(stimulus).__name__}")
+            raise InternalError(f"unknown event for the process table: {type(stimulus).__name__}")
         self._recorder.add(stimulus)
         try:
             return handler(stimulus)

@@ -136,7 +136,7 @@ class Interpreter:
 
     async def __aenter__(self) -> Self:
         if self._entered:
-            raise LocalError("this interpreter was started already; make another one")
+            raise LocalError("this interpreter was already started; create a new one")
         if self._process is None:  # a fork is already running
             await self._begin()
         self._entered = True
@@ -261,7 +261,7 @@ class Interpreter:
         async with self._lock:
             await self._wake()
             if not self.alive:
-                raise ClosedError(f"this interpreter has ended ({self.ended}); make another one")
+                raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
             if self._timer is not None:
                 self._timer.cancel()
             try:

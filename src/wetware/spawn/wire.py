@@ -104,7 +104,7 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
         request.session.exec = held if executor == "all" else held.narrowed().executor
     if given.get("view"):
         if not own.view:
-            raise LocalError("cannot grant a view of the cluster: this spawner was not granted one")
+            raise LocalError("cannot grant the cluster view: the spawning program does not have it")
         request.session.view = own.view
     if cap_store := given.get("cap_store"):
         request.session.cap_store = own.cap_store if cap_store is True else cap_store
@@ -153,7 +153,7 @@ def _volumes(dirs: Any, spawner: Spawner) -> Mapping[str, Volume]:
         return {}
     if not hasattr(dirs, "items"):
         raise LocalError(
-            "a directory of this machine cannot be given to a process elsewhere; give a volume of its node: "
+            "a local directory cannot be granted to a remote process; grant a volume of its node: "
             'dirs={"/data": "the volume\'s name"}'
         )
     return {path: spawner.volume(given) if isinstance(given, str) else given for path, given in dirs.items()}

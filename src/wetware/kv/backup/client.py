@@ -178,7 +178,7 @@ class _Download:
                 content = bytes((await source.pieces(cid=cid.binary, first=first, count=count)).content)
                 digests = [digest_of(content[at : at + PIECE]) for at in range(0, len(content), PIECE)]
                 if digests != [entry.content.digest(first - pieces.start + each) for each in range(count)]:
-                    raise RemoteError("the node's copy is damaged")
+                    raise RemoteError("the node's copy of the blob is damaged")
                 await asyncio.to_thread(self._writer.write, content)
             self._contents.add(key)
             self._writer.mark()

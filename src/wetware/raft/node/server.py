@@ -53,7 +53,7 @@ async def id_of(raft: Raft) -> int:
         LocalError: the capability is null.
     """
     if not raft:
-        raise LocalError("the capability of the member is null")
+        raise LocalError("cannot ask the member for its id: its capability is null")
     return int((await raft.id()).id)
 
 
@@ -238,5 +238,5 @@ class PeerServer(ClientServer):
             self._node.learn(id, node)
         wanted = _OUR_GOALS.get(goal)
         if wanted is None:
-            raise LocalError("the goal of the membership change is unknown")
+            raise LocalError("the membership change names an unknown role")
         return {"led": await self._node.change_here(id, wanted, timeout=timeout_ms / 1000)}

@@ -178,7 +178,7 @@ class Client:
             case Verdict.REFUSED:
                 pass  # retried later
             case _:
-                raise self._world.failure(f"client {self._number} was told {answer}")
+                raise self._world.failure(f"client {self._number} got the unexpected response {answer}")
 
     def _finish(self, output: str | bool | None) -> None:
         self._record(output, self._world.step)

@@ -6,7 +6,7 @@
 - state-machine safety: no two nodes apply different entries at one index, and equal indexes mean equal states
 - quorum durability: what a leader counts as committed is on the disks of a majority (of both halves, if
   joint)
-- promises: no vote, acknowledgement or append leaves before what it promises is on the disk
+- write-ahead: no vote, acknowledgement or append is sent before the state that it reports is on disk
 
 Each check costs little more than a dictionary lookup, so all of them run at every step.
 """
@@ -163,7 +163,7 @@ class Invariants:
             broken = message.term > stored.term
         if broken:
             raise ViolationError(
-                f"promises: {message} was sent while only {stored} and entry {last_index} were on disk"
+                f"write-ahead: {message} was sent while only {stored} and entry {last_index} were on disk"
             )
 
 

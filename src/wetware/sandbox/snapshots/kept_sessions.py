@@ -138,7 +138,7 @@ class KeptSessions:
             with contextlib.suppress(LocalError):  # scan all records only if the name is a CID
                 session = self._with_cid(BlobCid.parse(name))
         if session is None:
-            raise NoSessionError(f"no saved session is called {name!r}")
+            raise NoSessionError(f"no saved session is named {name!r}")
         return session
 
     def _with_cid(self, cid: BlobCid) -> KeptSession | None:
@@ -174,7 +174,9 @@ class KeptSessions:
         with one_at_a_time(self._folder):
             before = self._read(path)
             if new and before is not None:
-                raise LocalError(f"there is a session {name!r} already: remove it, or choose another name")
+                raise LocalError(
+                    f"a session named {name!r} already exists: remove it, or choose another name"
+                )
             self._store.hold(cid, Hold(self._owner, "session", private=True), self._max_bytes)
             content = {"name": name or str(cid), "owner": self._owner, "cid": str(cid), "expires": expires}
             if forked:

@@ -309,7 +309,7 @@ class SessionStore:
     async def open(self, cid: BlobCid) -> LoadedSession:
         """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""
         if self._account and not await self._copies().belongs(cid, self._account):
-            raise NoBlobError(f"no saved session of this account is called {cid}")
+            raise NoBlobError(f"this account has no saved session {cid}")
         fetcher = await self._blobs.opened()
         await fetcher.fetch(cid, private=True)
         files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)

@@ -111,7 +111,7 @@ def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool
         if chosen:  # its pin on another account's saved session
             store.release(cid, chosen.__contains__)
         if viewer.can_fetch(access):
-            raise NoBlobError(f"the blob {cid} is not here")
+            raise NoBlobError(f"the blob {cid} is not on this node")
         return False
     if viewer.operator and not any(hold.kind == "pin" for hold in chosen):
         chosen += [hold for hold in holds if hold.kind in kinds and not (hold.private and viewer.account)]

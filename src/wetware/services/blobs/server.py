@@ -308,7 +308,7 @@ class BlobsServer(SourceServer, Blobs_Server):
                 await self._check_readable(store, blob)
                 tree = await asyncio.to_thread(open_tree, store, blob)
             except NoBlobError:
-                # The blob is not here yet, or was evicted right after it arrived.
+                # The blob has not arrived on this node yet, or was evicted right after it arrived.
                 await self._fetch(blob, source, progress)
             else:
                 self._holder.take(_DIRECTORIES, tree)

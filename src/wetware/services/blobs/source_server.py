@@ -41,7 +41,7 @@ class SourceServer(BlobSource_Server):
         if self._viewer.account:
             access = await asyncio.to_thread(store.access, cid)
             if access is None or not self._viewer.can_read(access):
-                raise NoBlobError(f"the blob {cid} is not here")
+                raise NoBlobError(f"the blob {cid} is not on this node")
 
     async def _find_readable(self, cid: Any) -> tuple[Manifest, Access, bytes | None] | None:
         """Look up a blob, and return None if it is absent or the account cannot read it.
@@ -61,7 +61,7 @@ class SourceServer(BlobSource_Server):
         if self._viewer.can_read(access):
             return manifest, access, None
         if self._viewer.can_fetch(access):
-            raise NoBlobError(f"the blob {name} is not here")
+            raise NoBlobError(f"the blob {name} is not on this node")
         return None
 
     async def manifest(self, *, cid: Any, context: Any) -> Any:

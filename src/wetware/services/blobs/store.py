@@ -185,7 +185,7 @@ class BlobStore:
         if total > AT_ONCE:
             raise LocalError("the requested chunks do not fit in one message: request fewer")
         if arriving is not None and not all(map(arriving.has, pieces)):
-            raise NoBlobError(f"a requested chunk of the blob {cid} is not here yet")
+            raise NoBlobError(f"a requested chunk of the blob {cid} has not arrived on this node yet")
         read = []
         for entry, within in groupby(pieces, key=lambda piece: piece.entry):
             key, together = manifest.key(entry), list(within)
@@ -194,7 +194,7 @@ class BlobStore:
             read.append(_read_range(paths, together[0].offset, size))
         content = read[0] if len(read) == 1 else b"".join(read)
         if len(content) != total:
-            raise NoBlobError(f"a requested chunk of the blob {cid} is not here any more")
+            raise NoBlobError(f"a requested chunk of the blob {cid} is no longer on this node")
         return content
 
     def read(self, cid: BlobCid, path: str, offset: int, limit: int) -> bytes:
@@ -205,7 +205,7 @@ class BlobStore:
         """
         manifest = self.manifest(cid)
         if manifest is None:
-            raise NoBlobError(f"the blob {cid} is not here")
+            raise NoBlobError(f"the blob {cid} is not on this node")
         number = next((n for n, e in enumerate(manifest.entries) if e.path == path and not e.directory), None)
         if number is None:
             raise NoBlobError(f"the blob {cid} has no file {path[:60]!r}")
@@ -214,7 +214,7 @@ class BlobStore:
             return b""
         content = _read_range((self.content_path(manifest.key(number)),), offset, size)
         if len(content) != size:
-            raise NoBlobError(f"the blob {cid} is not here any more")
+            raise NoBlobError(f"the blob {cid} is no longer on this node")
         return content
 
     def missing(self, manifest: Manifest, viewer: Viewer = NODE_VIEWER) -> int:
@@ -303,7 +303,7 @@ class BlobStore:
         with self.locked():
             manifest = self.manifest(cid)
             if manifest is None:
-                raise NoBlobError(f"the blob {cid} is not here: fetch it first")
+                raise NoBlobError(f"the blob {cid} is not on this node: fetch it first")
             if limit is not None:
                 self._check_limit(hold.owner, cid, manifest, limit)
             self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]), manifest.size)

@@ -67,7 +67,7 @@ def open_tree(store: BlobStore, cid: BlobCid) -> Tree:
     """
     manifest = store.manifest(cid)
     if manifest is None:
-        raise NoBlobError(f"the blob {cid} is not here")
+        raise NoBlobError(f"the blob {cid} is not on this node")
     if not manifest.directory:
         raise LocalError(f"the blob {cid} is a file, but only directories can be mounted")
     trees = store.root / "trees"
@@ -104,7 +104,7 @@ def _link_all(store: BlobStore, cid: BlobCid, manifest: Manifest, root: Path) ->
         try:
             os.link(content, path)
         except FileNotFoundError:
-            raise NoBlobError(f"a file of the blob {cid} is not here any more") from None
+            raise NoBlobError(f"a file of the blob {cid} is no longer on this node") from None
         except FileExistsError:
             raise LocalError(
                 f"{entry.path!r} collides with another of the blob's paths on this node's file system"

@@ -213,7 +213,9 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
             raise
     if outcome.how == "abandoned":
         ends = "send to it" if outcome.case.value is None else "receive from it"
-        raise DisconnectedError(f"the channel's other end is gone: no holder is left that could {ends}")
+        raise DisconnectedError(
+            f"the channel's other end is gone: nobody else holds a handle that can {ends}"
+        )
     if outcome.how == "closed" and outcome.case.value is not None:
         raise FailedError(f"{CLOSED}: cannot send")
     return outcome

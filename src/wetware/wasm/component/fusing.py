@@ -264,7 +264,7 @@ class _ComponentMerger:
     # --- rewritten definitions, each after its dependencies
     def _instance(self, old: int) -> int:
         if old in self.merged:
-            raise UnmergeableError("a merged instance is passed on as a whole")
+            raise UnmergeableError("cannot merge an instance that is passed to another instance as a whole")
         if old not in self.instances:
             of = self.all.core_instances[old]
             if of.module is None:

@@ -212,7 +212,7 @@ class CompiledCache:
 
     def _path(self, key: str) -> Path:
         if not _KEY.fullmatch(key):
-            raise ValueError(f"{key!r} was not made by entry_key")
+            raise ValueError(f"invalid cache key {key!r}: create keys with entry_key()")
         return self.directory / f"{key}.cwasm"
 
     def _check(self, key: str, path: Path) -> str:

@@ -207,7 +207,7 @@ class GrowthFinder:
     def _spend_steps(self, steps: int) -> None:
         self._steps -= steps
         if self._steps < 0:
-            raise UnknownInstructionError("the code has too many instructions that take long to read")
+            raise UnknownInstructionError("the code has too many instructions that are expensive to decode")
 
     def _skip_special(self, cursor: Cursor) -> Growth | None:
         """Skip one instruction that the regular expression does not cover."""
@@ -236,7 +236,7 @@ class GrowthFinder:
                     raise UnknownInstructionError(f"instruction 0x{opcode:02x} 0x{code:02x} is not known")
                 _skip_operands(_patterns().operands[opcode, code], cursor)
             case _:
-                raise UnknownInstructionError(f"instruction 0x{opcode:02x} is not known, or it is cut short")
+                raise UnknownInstructionError(f"instruction 0x{opcode:02x} is unknown or truncated")
         return None
 
     def _labels(self, cursor: Cursor, count: int) -> None:
@@ -298,7 +298,7 @@ def skip_expression(cursor: Cursor) -> None:
         cursor.pos -= 1
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:
-            raise cursor.wrong("has an expression that is not constant")
+            raise cursor.wrong("has an initializer expression that is not constant")
         cursor.pos = match.end()
 
 

@@ -174,7 +174,7 @@ def read_table_type(cursor: Cursor) -> TableType:
     """Read a table's element type and limits."""
     start = cursor.pos
     if _peek(cursor) in _NOT_REFERENCES:
-        raise cursor.wrong("has a table of numbers; tables hold references")
+        raise cursor.wrong("has a table whose element type is not a reference type")
     element = read_value_type(cursor)
     binary = bytes(cursor.data[start : cursor.pos])
     flags = cursor.byte()
@@ -245,4 +245,4 @@ def _field(cursor: Cursor) -> None:
     else:
         read_value_type(cursor)
     if cursor.byte() > 1:
-        raise cursor.wrong("has a field that is neither constant nor variable")
+        raise cursor.wrong("has a field with an invalid mutability flag")

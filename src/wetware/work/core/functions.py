@@ -116,7 +116,7 @@ class Report:
         except (AttributeError, LookupError, OverflowError, TypeError, ValueError):
             report = None
         if report is None or math.isnan(report.until) or not all(map(wait_number, report.asks)):
-            raise LocalError("the function sent an invalid report of what it waits for")
+            raise LocalError("the function reported an invalid list of pending waits")
         return report
 
 
@@ -272,7 +272,9 @@ class Function(Task):
             raise LocalError("the function was saved by a later version of wetware")
         for wait in function.asks.values():
             if not (isinstance(wait, list) and len(wait) == 3 and isinstance(wait[2], int | float)):
-                raise LocalError("a record of work is damaged: it has an invalid question")
+                raise LocalError(
+                    "a stored job, service or function record is damaged: it has an invalid question"
+                )
         return function
 
 

@@ -76,16 +76,19 @@ class Record:
         try:
             found = plain_data.decode(content)
         except (ValueError, RecursionError) as error:
-            raise DamagedRecordError(f"a record of work is damaged: {error}") from None
+            raise DamagedRecordError(
+                f"a stored job, service or function record is damaged: {error}"
+            ) from None
         allowed = _types(cls)  # type: ignore[arg-type]  # as above
         if not isinstance(found, dict) or found.pop("form", None) != FORM or found.keys() - allowed.keys():
             raise LocalError(
-                "a record of work is in a format that this version does not know: upgrade wetware"
+                "a stored job, service or function record has an unknown format: upgrade wetware"
             )
         for name, value in found.items():
             if not isinstance(value, allowed[name]):
                 raise DamagedRecordError(
-                    f"a record of work is damaged: its {name} is a {type(value).__name__}"
+                    f"a stored job, service or function record is damaged: "
+                    f"its {name} is a {type(value).__name__}"
                 )
         return cls(**found)
 

@@ -150,7 +150,7 @@ def listing(index: WorkIndex, query: Query, now: float) -> Row:
         case "functions":
             tables = [(group, group.functions) for group in groups if group.functions.entries]
             return _task_page(index, tables, query, FUNCTION_STATES)
-    raise LocalError(f"unknown list {query.kind[:40]!r}")
+    raise LocalError(f"cannot list {query.kind[:40]!r}: unknown kind of record")
 
 
 def _task_page(

@@ -312,7 +312,9 @@ class Answers:
         """Claim the answer that a `takeFromOtherQuestion` names."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None or not entry.elsewhere or entry.taken:
-            raise ProtocolError(f"answer {number} was not retained for another question")
+            raise ProtocolError(
+                f"answer {number} cannot be taken: its call did not set sendResultsTo.yourself"
+            )
         entry.taken = True
         return entry.answer
 

@@ -177,7 +177,7 @@ class PipelinedCap(RemotePromise):
         self.mark_used()
         question = self.question
         if question is None:
-            raise AssertionError("a resolved promise must be described by its resolution")
+            raise AssertionError("cannot send a resolved promise: send the capability that it resolved to")
         return (4, question.id, self.path)
 
     def resolve(self, target: Cap, *, came_home: bool) -> None:

@@ -410,7 +410,7 @@ class Member(Applying):
     def _give_snapshot(self) -> Snapshot:
         snapshot = self.log.recent(self.conf_state)
         if snapshot is None:
-            raise SnapshotUnavailableError("a snapshot is being made")
+            raise SnapshotUnavailableError("no snapshot is available yet: one is being created")
         return snapshot
 
     # --- shutdown

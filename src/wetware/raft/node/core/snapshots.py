@@ -330,7 +330,7 @@ class LogWrites:
 
     def _cache_snapshot(self, snapshot: Snapshot | None) -> None:
         if snapshot is None:
-            raise InternalError("the snapshot was not read")
+            raise InternalError("reading the stored snapshot returned nothing")
         self._wanted = False
         self._unused = 0
         self._cached_snapshot = snapshot
