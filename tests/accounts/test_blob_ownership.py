@@ -40,7 +40,7 @@ async def test_job_items_and_secrets_are_hidden_from_accounts_with_the_blobs_gra
                         await call
 
 
-async def test_content_stays_until_both_accounts_release_it(tmp_path):
+async def test_blob_shared_by_two_accounts_is_deleted_only_after_both_release_it(tmp_path):
     async with tenant_cluster(tmp_path, ada=SHARED, bob=SHARED, root='grant = "all"') as cluster:
         ada, bob, root = [await cluster.login(name) for name in cluster.keys]
         cid = await ada.blobs.put(b"data")
@@ -72,7 +72,9 @@ async def test_tenant_reads_own_blobs_on_any_node_and_shared_blobs_if_granted(tm
         assert await bob.blobs.read(own, "f") == b"own"
 
 
-async def test_items_and_named_blobs_count_until_they_are_removed(tmp_path, monkeypatch):
+async def test_job_inputs_and_blobs_referenced_by_keys_count_toward_the_quota_until_removed(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ blobs = "500KiB" }}') as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()

@@ -1,6 +1,7 @@
 """Every method that a tenant's session can reach, tried against a second tenant's objects.
 
-The methods come from the schemas. A new method fails `test_every_reachable_method_has_a_probe` until it has
+The methods come from the schemas. A new method fails
+`test_every_method_that_a_tenant_can_call_has_an_isolation_check` until it has
 an entry in `probes`, which must show that it neither reveals nor changes anything of another tenant.
 """
 
@@ -249,7 +250,7 @@ async def upload_and_remove(blobs):
     return await blobs.remove(cid=(await upload.finish()).cid)
 
 
-def test_every_reachable_method_has_a_probe():
+def test_every_method_that_a_tenant_can_call_has_an_isolation_check():
     assert {name for name, _ in capabilities_in(outcome(Session.Builder, {}).reader().root(Session))} == {
         *FIELDS
     }

@@ -6,7 +6,7 @@ from collections import deque
 from wetware.base.loop_turns import TurnCallbacks
 
 
-async def test_counting_ready_callbacks_tolerates_additions_from_another_thread():
+async def test_ready_callbacks_can_be_counted_while_another_thread_schedules_more():
     turn = TurnCallbacks(asyncio.get_running_loop(), "")
     turn.ready = ready = deque()
 

@@ -20,7 +20,7 @@ def mounted(volume):
     return volume
 
 
-def test_modes_are_accepted_only_inside_the_volume(tmp_path, monkeypatch):
+def test_permissive_file_modes_are_accepted_only_inside_the_private_volume(tmp_path, monkeypatch):
     volume, other = mounted(tmp_path / "data"), mounted(tmp_path / "data2")
     with pytest.raises(LocalError, match="open to other users"):
         private_directory(volume / "node", readable=False)
@@ -62,6 +62,6 @@ def test_invalid_volume_is_refused(tmp_path, monkeypatch, value):
         private_directory(tmp_path)
 
 
-def test_every_container_of_the_manifest_declares_the_volume():
+def test_every_kubernetes_container_sets_ww_private_volume():
     manifest = (Path(__file__).parents[2] / "deploy/kubernetes.yaml").read_text()
     assert len(re.findall("WW_PRIVATE_VOLUME, value: /data", manifest)) == manifest.count(" image: ") == 2

@@ -27,5 +27,5 @@ def test_fast_encoding_decodes_as_plain_data(source):
         {"interrupt": True},
     ],
 )
-def test_fast_decoder_returns_none_for_other_requests(other):
+def test_fast_decoder_returns_none_for_requests_it_does_not_support(other):
     assert snippet_request.decode(plain_data.encode(other).decode()) is None

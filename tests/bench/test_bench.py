@@ -202,7 +202,7 @@ def test_observer_records_event_loop_callbacks(tmp_path, monkeypatch):
 # --- the guard
 
 
-async def test_no_count_exceeds_the_committed_baseline():
+async def test_no_performance_counter_exceeds_the_committed_baseline():
     committed = json.loads(guard.COMMITTED.read_text()).get(guard.interpreter())
     if committed is None:
         pytest.skip(f"no counts were committed for Python {guard.interpreter()}")
@@ -257,7 +257,7 @@ def test_unwritable_report_path_fails_before_measuring(out, why, tmp_path, capsy
 # --- the documented figures
 
 
-def test_every_documented_table_is_measured():
+def test_every_table_in_the_performance_docs_is_produced_by_a_benchmark():
     root = Path(__file__).parents[2]
     asked = re.findall(r"<!-- figures: (\w+) -->", (root / "docs" / "performance.md").read_text())
     code = "import figures; print(*figures.RUNS)"

@@ -68,14 +68,14 @@ def test_the_bytes_of_waiting_calls_are_bounded():
     assert sum(answer.done for answer in answers) == 7
 
 
-def test_questions_are_bounded():
+def test_number_of_outstanding_questions_is_limited():
     _link, _a, _b, root = limited(questions=5)
     answers = [root.send(INTERFACE, 0, content()) for _ in range(8)]
     assert [answer.done for answer in answers] == [False] * 5 + [True] * 3
     assert all(isinstance(answer.failure, OverloadedError) for answer in answers[5:])
 
 
-def test_exports_are_bounded():
+def test_number_of_exported_capabilities_is_limited():
     link, _a, b, root = limited(exports=10)
     answers = []
     for _ in range(15):

@@ -73,7 +73,7 @@ def test_cycle_of_promises_becomes_broken(length):
     assert all("itself" in str(outcome(answer)) for answer in answers)
 
 
-def test_a_call_sent_to_its_own_result_fails():
+def test_call_pipelined_on_its_own_result_fails():
     vat = SimVat("a")
     promise = vat.promise()
     answer = promise.send(INTERFACE, 0, content())

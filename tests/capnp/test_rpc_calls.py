@@ -282,7 +282,7 @@ async def test_call_and_cancellation_in_the_same_write():
     await until(lambda: lab.stops == 1000)
 
 
-async def test_early_cancellation_workaround_delivers_then_cancels(monkeypatch):
+async def test_call_cancelled_early_by_an_old_peer_is_delivered_and_then_cancelled(monkeypatch):
     """`Finish.requireEarlyCancellationWorkaround` defaults to true, and some peers never clear it."""
     monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
     lab = Lab()
@@ -301,7 +301,7 @@ async def test_early_cancellation_workaround_delivers_then_cancels(monkeypatch):
     await echo.ping(n=1)
 
 
-async def test_postponed_call_can_be_cancelled_on_delivery(monkeypatch):
+async def test_deferred_call_can_be_cancelled_as_soon_as_it_is_delivered(monkeypatch):
     monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
     kept = []
 

@@ -150,7 +150,7 @@ def test_calls_from_the_giver_arrive_before_calls_from_the_recipient():
     assert world.heard() == ["first", "second"]
 
 
-def test_call_that_is_reflected_to_the_host_is_not_overtaken_by_the_giver():
+def test_call_routed_back_to_the_host_stays_ahead_of_later_calls_from_the_giver():
     """The Tribble race: c's promise resolves to b's promise, while that one resolves to an object of a."""
     world = World()
     target, of_b, of_c = world.root("b", "a"), world["b"].promise(), world["c"].promise()
@@ -264,7 +264,7 @@ def test_revoking_any_giver_revokes_the_capability_and_those_derived_from_it(giv
     assert [type(answer.failure) for answer in answers] == [DisconnectedError] * 3
 
 
-def test_revocation_reaches_an_open_provision():
+def test_revoking_the_giver_cancels_a_handoff_in_progress():
     world = World()
     cap = world.give("b", "c", world.root("b", "a"), stalled=["ca"])
     world["a"].delegations.revoke(b"b", "revoked")
@@ -324,7 +324,7 @@ def test_membrane_nesting_depth_is_limited():
 
 
 @pytest.mark.parametrize("contact", [b"", bytes(16), bytes(17), bytes(16) + b"\xffab", bytes(300)])
-def test_unusable_contact_falls_back_to_the_vine(contact):
+def test_invalid_host_address_falls_back_to_proxying_through_the_giver(contact):
     world = World()
     vine = world.connection("b", "c").exports.describe(world["b"].object("vine"))[1]
     world.log.clear()

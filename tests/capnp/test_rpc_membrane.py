@@ -78,7 +78,7 @@ async def test_crossings_are_counted_and_logged_in_both_directions():
     ]
 
 
-async def test_crossing_back_unwraps_and_crossing_twice_wraps_once():
+async def test_capability_is_unwrapped_on_its_way_back_and_never_wrapped_twice():
     inside = Lab()
     real = await echo_of(inside)
     membrane = Membrane()

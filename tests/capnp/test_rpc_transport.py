@@ -241,7 +241,7 @@ async def holding_relay(port):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems do not gather")
-async def test_tiny_answers_are_coalesced_without_being_delayed():
+async def test_small_replies_are_coalesced_without_being_delayed():
     async with Vat(Lab()) as server, Vat() as vat:
         listener = await server.listen_tcp()
         async with holding_relay(listener.port) as (port, waiting, pass_on):
@@ -611,7 +611,7 @@ async def test_undrained_pipe_fills_only_to_its_limit():
     assert not connection.is_closed
 
 
-async def test_full_pipe_still_delivers_its_last_bytes():
+async def test_full_pipe_delivers_its_buffered_bytes_when_closed():
     vat, guest = Vat(Lab()), Vat()
     out, sent = bytearray(), bytearray()
 

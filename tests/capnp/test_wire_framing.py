@@ -163,7 +163,7 @@ def test_pack_and_unpack_match_known_vectors(plain, packed):
     assert unpack(hexa(packed)) == hexa(plain)
 
 
-def test_long_runs_are_split():
+def test_packing_splits_runs_longer_than_255_words():
     assert pack(bytes(8 * 300)) == hexa("00 ff 00 2b")
     dense = b"\x01" * 8 * 300
     assert unpack(pack(dense)) == dense

@@ -120,7 +120,7 @@ async def test_work_summary_counts_functions(page, client):
 
 
 @pytest.mark.parametrize(("text", "value"), [('{"total": 12}', {"total": 12}), ("paid", "paid")])
-async def test_function_shows_its_warnings_and_its_expect_is_answered(page, client, text, value):
+async def test_durable_function_shows_its_warnings_and_accepts_an_answer(page, client, text, value):
     work, asks = (await client.reached()).work, {"1": ["", "the invoice", 1.0]}
     await work.put("functions/function/f", Function(due=math.inf, asks=asks, warnings=["typo"]).content())
     view, revision = (await ask(page, "/detail?kind=function&name=f"))[1], await work.revision()
@@ -131,7 +131,7 @@ async def test_function_shows_its_warnings_and_its_expect_is_answered(page, clie
     assert plain_data.decode(written.value) == value
 
 
-async def test_operator_cancels_retries_and_removes_a_job_of_another_account(page, node):
+async def test_operator_can_cancel_retry_and_remove_a_job_of_another_account(page, node):
     jobs = await node.jobs("letters")
     await jobs.add({"a/b?": {"to": "ada"}})
     (problem,) = (await ask(page, "/overview"))[1]["problems"]
@@ -147,7 +147,7 @@ async def test_operator_cancels_retries_and_removes_a_job_of_another_account(pag
     assert (await ask(page, "/overview"))[1]["problems"] == []
 
 
-async def test_pictures_and_files_need_a_signature_and_are_sandboxed(page, client):
+async def test_job_images_and_files_need_a_signed_url_and_are_served_sandboxed(page, client):
     result = pack(Exited(0), None, begun=1, display=[{"text/html": SCRIPT}], files={'é"\r\n.exe': b"MZ"})
     work = (await client.reached()).work
     await work.put("q/done/a", result)

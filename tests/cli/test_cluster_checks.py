@@ -72,7 +72,7 @@ def test_only_the_selected_namespace_is_checked(ns, monkeypatch):
     assert Survey({"ns": ns}).outcomes["work"] == (absent if ns == "typo" else ("wrong", ns, ""))
 
 
-async def test_checks_without_a_grant_are_missing_and_name_the_grant(tmp_path, monkeypatch):
+async def test_check_that_needs_a_grant_is_reported_as_missing_and_names_the_grant(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, ada='grant = ["questions"]') as cluster:
         client = (await cluster.login("ada")).client
         monkeypatch.setattr("wetware.cli.joining.connected", lambda **_: contextlib.nullcontext(client))
@@ -81,7 +81,7 @@ async def test_checks_without_a_grant_are_missing_and_name_the_grant(tmp_path, m
     assert "'view'" in outcomes["node versions"][1]
 
 
-async def test_cause_of_a_leaderless_store_comes_first_and_an_outage_is_one_problem(health):
+async def test_store_without_a_leader_is_reported_once_with_its_cause_first(health):
     peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
     voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
     found = health.store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))
@@ -99,7 +99,7 @@ async def test_overview_names_the_members_that_have_left(health, monkeypatch):
     assert (await health.overview())["lost"] == ["2a"]
 
 
-async def test_failed_replica_has_no_quorum_and_no_advice_to_recover(tmp_path, monkeypatch):
+async def test_failed_replica_reports_lost_quorum_without_suggesting_recovery(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, ada='grant = "all"') as cluster:
         await cluster.nodes[0].store.put("key", "value")
         store = cluster.nodes[0].features.kv.store
@@ -128,7 +128,9 @@ async def test_node_without_a_version_is_shown_as_older(health):
 
 @pytest.mark.parametrize("name", ["store", "work"])
 @pytest.mark.parametrize(("revision", "message"), [(0, "too old"), (1, "grant")])
-async def test_missing_capability_is_attributed_to_the_version_or_the_policy(name, revision, message):
+async def test_missing_capability_error_says_whether_the_version_or_the_policy_is_the_cause(
+    name, revision, message
+):
     session = Session.new()
     session.local.peer, session.local.revision = "anna", revision
     with pytest.raises(LocalError, match=message):

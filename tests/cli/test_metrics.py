@@ -45,7 +45,7 @@ async def test_scrape_does_not_create_a_store(url, node):
     assert node.features.kv.store.own.engine is None
 
 
-async def test_exits_writes_and_blobs_are_measured(url, node):
+async def test_metrics_count_process_exits_store_writes_and_blobs(url, node):
     await (await node.spawn(HELLO, stdout="null")).wait()
     spinning = await node.spawn(SPIN)
     spinning.kill()

@@ -361,7 +361,7 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
     assert asked.is_set()
 
 
-async def test_short_run_returns_its_result_with_the_spawn_reply(there, here, monkeypatch):
+async def test_quick_run_returns_its_result_in_the_spawn_response(there, here, monkeypatch):
     monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", CAP)
     ended = await there.spawn_run(EXIT_7, stdout="pipe")
     assert (ended.info.reason, ended.output, ended.errors) == (Exited(7), b"", b"")
@@ -441,7 +441,7 @@ async def test_process_lives_while_its_session_or_capability_is_held(cluster, he
     await until(lambda: not here.ps())
 
 
-async def test_found_process_survives_the_session_that_found_it(cluster, here):
+async def test_process_keeps_running_when_a_session_that_only_looked_it_up_ends(cluster, here):
     """Looking up a process does not take ownership of it."""
     stranger = await here.spawn(SLEEP)
     client = await cluster.client()

@@ -15,7 +15,7 @@ def parts(members):
 
 
 @given(st.dictionaries(st.integers(0, 200), st.integers(0, 3), max_size=20), st.randoms())
-def test_hashes_depend_only_on_current_members(members, chance):
+def test_membership_digest_depends_only_on_current_members(members, chance):
     """Earlier members and the order of changes have no effect."""
     made = MemberBuckets()
     steps = [(n, e) for n in members for e in range(4)] + [(n, 9) for n in range(5)]
@@ -32,7 +32,7 @@ def test_hashes_depend_only_on_current_members(members, chance):
     assert made.members(range(BUCKETS)) == {peer(n): e for n, e in members.items()}
 
 
-def test_differing_buckets_are_found():
+def test_digest_comparison_finds_the_buckets_that_differ():
     one, two = parts({1: 1, 2: 1, 70: 1}), parts({1: 1, 2: 2})
     assert set(one.differing(two.hashes)) == {bucket_of(peer(2)), bucket_of(peer(70))}
     assert one.differing(one.hashes) == []

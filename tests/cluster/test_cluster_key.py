@@ -29,7 +29,7 @@ def test_sealed_bytes_open_only_with_the_key():
             KeyRing([A]).open("gossip", sealed[:short])
 
 
-def test_seal_is_bound_to_its_purpose():
+def test_data_sealed_for_one_purpose_cannot_be_opened_for_another():
     sealed = KeyRing([A]).seal("gossip", b"hello", N1)
     with pytest.raises(SealError):
         KeyRing([A]).open("discovery", sealed)
@@ -43,7 +43,7 @@ def test_different_nonces_give_different_ciphertexts():
         ring.seal("gossip", b"", bytes(12))
 
 
-def test_rings_interoperate_at_each_rotation_step():
+def test_key_rings_interoperate_at_each_rotation_step():
     old, both, reversed_, new = KeyRing([A]), KeyRing([A, B]), KeyRing([B, A]), KeyRing([B])
     for sender, receiver in [
         (old, both),

@@ -44,7 +44,7 @@ def pair():
     return anna, bert
 
 
-def test_greeting_is_stateless_and_its_reply_establishes_a_session():
+def test_hello_datagram_creates_no_state_and_its_reply_establishes_a_session():
     """The receiver stores nothing for a greeting, and its reply is no longer than the greeting."""
     anna, bert = end(ANNA, 11), end(BERT, 22)
     greeting = anna.greeting(nonce())
@@ -170,7 +170,7 @@ def test_session_and_window_tables_are_bounded(monkeypatch):
     assert len(bert._sessions) <= 10
 
 
-def test_budget_enforces_rate_and_burst():
+def test_rate_limiter_enforces_rate_and_burst():
     budget = TokenBucket(rate=2, burst=3)
     assert [budget.take(0.0) for _ in range(4)] == [True, True, True, False]
     assert budget.take(0.5)

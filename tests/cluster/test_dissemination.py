@@ -26,7 +26,7 @@ def told(messages):
     )
 
 
-def test_change_is_gossiped_repeatedly_during_the_urgent_rounds():
+def test_membership_change_is_retransmitted_for_several_gossip_rounds():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(1, 5)), Tombstones(9)
     assert not rumours.is_due(1.0)
     rumours.changed(beat(1, 5))

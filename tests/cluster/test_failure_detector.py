@@ -21,7 +21,7 @@ def test_silent_node_is_suspected_then_declared_dead():
     assert detector.watched == frozenset()
 
 
-def test_late_tick_suspects_before_declaring_dead():
+def test_node_is_suspected_before_it_is_declared_dead_even_if_the_timer_fires_late():
     """This always leaves time for indirect probes."""
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
@@ -40,7 +40,7 @@ def test_new_heartbeat_clears_suspicion():
     assert detector.advance(6.2) == TimeoutResults(suspected=(A,))
 
 
-def test_old_heartbeat_delays_death_without_clearing_suspicion():
+def test_delayed_heartbeat_postpones_removal_but_the_node_stays_suspected():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.advance(2.6)
@@ -97,7 +97,7 @@ def test_lagging_node_gets_longer_timeouts():
     assert detector.advance(24.7) == TimeoutResults(dead=(A,))
 
 
-def test_lag_in_an_old_heartbeat_still_extends_timeouts():
+def test_lag_reported_in_a_delayed_heartbeat_still_extends_timeouts():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     assert not detector.heard(A, 0, 1, lag=2)

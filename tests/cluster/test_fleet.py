@@ -122,7 +122,7 @@ def test_missing_and_invalid_programs_are_reported(fleet, tmp_path):
     assert process["reason"]["which"] == "deadline"
 
 
-def test_original_option_prepends_pid_ppid_and_cid(fleet, c_program):
+def test_go_compatibility_option_prepends_pid_ppid_and_cid_to_the_arguments(fleet, c_program):
     program = c_program("env_args")
     fleet.start("--compile-time", "5m", "--compile-memory", "3GiB")
     said = fleet.ww("cluster", "run", "--original", program, "a", code=0).stdout.decode()

@@ -117,7 +117,7 @@ def test_death_notice_with_a_newer_version_is_forwarded_once():
     assert again == []
 
 
-def test_node_with_a_heartbeat_newer_than_the_death_notice_probes_directly():
+def test_death_notice_older_than_the_last_heartbeat_triggers_a_direct_probe():
     """A non-observer has a heartbeat that is newer than the observers', but already old."""
     made = core(*range(1, 40))
     for tick in range(30):
@@ -133,7 +133,7 @@ def test_node_with_a_heartbeat_newer_than_the_death_notice_probes_directly():
     assert peer(2) in made.table
 
 
-def test_observer_forwards_an_old_rumor_once():
+def test_observer_forwards_an_outdated_death_notice_only_once():
     """Otherwise rumors would end at the observers, which are most of a small cluster."""
     made = core(1, 2, 3)
     wait(made, 1)
@@ -247,7 +247,7 @@ def test_nonsensical_messages_do_not_change_membership(message):
     assert made.epoch == 1
 
 
-def test_already_known_heartbeats_are_not_treated_as_news():
+def test_duplicate_heartbeats_are_not_gossiped_again():
     made = core(1)
     assert made.is_news(beat(1, 6))
     assert made.is_news(beat(2, 1))

@@ -35,7 +35,7 @@ def test_signed_heartbeat_round_trips():
     assert [read.value(key) for key in ("a", "b", "c", "d", "")] == ["1", "2", "", "", ""]
 
 
-def test_original_fields_keep_their_offsets():
+def test_fields_of_the_go_heartbeat_schema_keep_their_offsets():
     """New fields come last, so a reader that knows only ttl, server, host and meta still works."""
     payload = unpack(pack(frame(Wire.new(ttl=1, server=2, host="h", meta=["k=v"], epoch=3, seq=4))))
     words = [int.from_bytes(payload[at : at + 8], "little") for at in range(0, len(payload), 8)]

@@ -5,7 +5,7 @@ import pytest
 from wetware.cluster.core.local_health import MAX_LAG, WINDOW_INTERVALS, Clock, LocalHealth
 
 
-def test_clock_discounts_own_stalls_and_backward_jumps():
+def test_failure_detector_clock_excludes_local_stalls_and_backward_jumps():
     clock = Clock(0.5)
     assert clock.read(1000.0) == 1000.0
     assert clock.read(1000.4) == pytest.approx(1000.4)
@@ -16,7 +16,7 @@ def test_clock_discounts_own_stalls_and_backward_jumps():
     assert clock.read(1e9) == pytest.approx(1001.7)
 
 
-def test_clock_runs_slower_under_lag():
+def test_failure_detector_clock_slows_down_while_the_node_lags():
     clock = Clock(0.5)
     clock.read(0.0)
     clock.lag = 3
@@ -53,7 +53,7 @@ def test_lag_decays_after_a_window_of_timely_ticks():
     assert play(lateness, [2.0, *[0.1] * (WINDOW_INTERVALS * 10 + 4), 2.0])[-1] == 0
 
 
-def test_lateness_is_measured_in_intervals():
+def test_timer_lateness_is_measured_in_heartbeat_intervals():
     lags = play(LocalHealth(0.1, 0.2), [0.3, 0.3, 0.1])
     assert lags == [0, 2, 2]
 

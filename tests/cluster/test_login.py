@@ -133,7 +133,7 @@ def test_challenge_for_another_account_is_not_signed():
         AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(begin(NODE, ROGUE).challenge)
 
 
-def test_bare_nonce_is_not_signed():
+def test_signer_refuses_a_nonce_that_is_not_part_of_a_challenge():
     """A bare 16-byte nonce is not bound to a channel, so it could be relayed."""
     for challenge in (NONCE, b"", b"\xff" * 16, bytes(5000)):
         with pytest.raises(LoginError):

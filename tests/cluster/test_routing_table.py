@@ -68,7 +68,7 @@ def test_shorter_ttl_takes_effect_immediately():
     assert len(table.advance(2.5)) == 1
 
 
-def test_deadline_counts_from_when_the_heartbeat_was_heard():
+def test_expiry_is_counted_from_when_the_heartbeat_was_first_received():
     table = Table()
     assert table.upsert(beat(1, ttl=10_000), 100, heard=95) is UpsertOutcome.ADDED
     assert table.get(peer(1)).deadline == 105
@@ -140,7 +140,7 @@ def test_index_is_reused_while_members_are_unchanged():
     assert table.snapshot().entries("id") is not entries
 
 
-def test_two_nodes_may_share_a_server_number():
+def test_two_nodes_may_have_the_same_server_id():
     """In the Go implementation, the second overwrites the first."""
     table = Table()
     table.upsert(beat(1, server=9), 0)

@@ -142,7 +142,7 @@ def self_made(private, subject="x"):
     return builder.public_key(private.public_key())
 
 
-def test_certificate_not_signed_by_the_null_authority_is_refused(tmp_path):
+def test_certificate_not_signed_by_the_built_in_dummy_ca_is_refused(tmp_path):
     private = ANNA.private_key()
     certificate = self_made(private).sign(private, None)
     pem = private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("version", LATEST_FIRST)
-async def test_channel_that_is_passed_in_either_direction_works(version, tmp_path):
+async def test_channel_can_be_passed_between_old_and_new_nodes_in_both_directions(version, tmp_path):
     key = tmp_path / "cluster.key"
     users = [
         environment(tree, tmp_path / tree.name, WW_CLUSTER_KEY=str(key))

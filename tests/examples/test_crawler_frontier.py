@@ -16,7 +16,7 @@ def frontier(**limits):
     return Frontier([ROOT], Limits(**limits), workers=2)
 
 
-def test_first_claim_of_a_host_wins():
+def test_first_worker_to_claim_a_host_gets_it():
     state = frontier()
     state.report(Report(2, claims=["a.test"]))
     state.report(Report(1, claims=["a.test"]))

@@ -79,7 +79,7 @@ async def test_call_is_answered_within_the_time_slice_of_its_caller(node, tmp_pa
     assert asked.within == 5
 
 
-async def test_nested_first_time_slice_restores_scheduler_state(node, tmp_path):
+async def test_starting_a_guest_inside_another_guests_time_slice_restores_scheduler_state(node, tmp_path):
     """The thread's current fiber and the preemption ticks are restored afterwards."""
     brief = await node.load(BRIEF)
     for _ in range(3):  # until its first slices are known to be short

@@ -229,7 +229,7 @@ async def test_guest_can_close_its_channel_and_keep_running(node, channel_c, hos
     assert await process.monitor() == Exited(0)
 
 
-async def test_an_accepting_guest_is_connected_once_it_has_accepted(node, channel_c, host):
+async def test_listening_guest_is_connected_only_after_it_calls_accept(node, channel_c, host):
     process = await spawn(node, channel_c, "accept", channel="listener")
     process.pause()
     if not process.channel.connected:

@@ -34,26 +34,26 @@ async def ended(node, source, limits=SMALL):
         ("", "(i32.const 1)", "exited with code 1"),
     ],
 )
-async def test_abnormal_exit_after_refused_growth_is_a_memory_limit(node, then, result, how):
+async def test_crash_after_a_failed_grow_is_reported_as_the_memory_limit(node, then, result, how):
     assert await ended(node, growing(then, result)) == Limit("memory", None, SMALL.memory, how)
 
 
-async def test_surviving_refused_growth_exits_normally(node):
+async def test_guest_that_handles_a_failed_memory_grow_exits_normally(node):
     assert await ended(node, growing("", "(i32.const 0)")) == Exited(0)
 
 
-async def test_abnormal_exit_without_refused_growth_keeps_its_reason(node):
+async def test_crash_without_a_failed_grow_keeps_its_exit_reason(node):
     roomy = Limits(memory=128 << 20)
     assert await ended(node, growing("unreachable", "(i32.const 1)"), roomy) == Exited(1)
     assert await ended(node, growing("", "unreachable"), roomy) == Trapped("unreachable instruction executed")
 
 
-async def test_growth_beyond_the_declared_maximum_is_not_a_limit(node):
+async def test_growing_past_the_declared_maximum_is_not_reported_as_the_memory_limit(node):
     source = growing("unreachable", "(i32.const 0)").replace(b"(memory 1)", b"(memory 1 2)")
     assert await ended(node, source) == Trapped("unreachable instruction executed")
 
 
-async def test_refused_table_growth_is_a_memory_limit(node):
+async def test_failed_table_grow_is_reported_as_the_memory_limit(node):
     core = """(table $t 1 funcref) (func (export "run") (result i32)
         (if (i32.eq (table.grow $t (ref.null func) (i32.const 1000000)) (i32.const -1)) (then unreachable))
         (i32.const 0))"""

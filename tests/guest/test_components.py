@@ -293,7 +293,7 @@ async def test_poll_of_two_borrowed_deadlines_returns_the_earlier(node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_dropped_resources_do_not_count(node):
+async def test_dropped_resources_do_not_count_toward_the_handle_limit(node):
     core = """(import "host" "subscribe" (func $subscribe (param i64) (result i32)))
         (import "host" "drop" (func $drop (param i32)))
         (func (export "run") (result i32) (local $left i32) (local.set $left (i32.const 25000))

@@ -259,7 +259,7 @@ async def test_a_guest_without_a_handler_is_suspended(run):
     assert process.info().state != "paused"
 
 
-async def test_releasing_the_handler_does_not_escape_a_pause(run):
+async def test_guest_cannot_avoid_a_pause_by_releasing_its_event_handler(run):
     process = await run("undecided")
     assert await Lines(process).next() == "ready"
     process.pause()

@@ -149,7 +149,7 @@ HELD_UP = {
 
 
 @pytest.mark.parametrize("who", HELD_UP)
-async def test_waiting_inside_a_step_does_not_block_other_work(node, tmp_path, who):
+async def test_blocking_call_inside_a_task_does_not_block_other_tasks(node, tmp_path, who):
     assert await told(node, tmp_path, HELD_UP[who]) == ["done"]
 
 

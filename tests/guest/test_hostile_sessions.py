@@ -91,7 +91,7 @@ async def test_unread_unimplemented_replies_hit_the_send_limit(hostile):
     assert reason.used <= 2 * GUEST_OPTIONS.limits.send_bytes + SEND_MARGIN_BYTES
 
 
-async def test_unfinished_answers_are_bounded(hostile):
+async def test_number_of_calls_without_a_finish_message_is_limited(hostile):
     process = await hostile("keep", "3000", executor=True)
     assert await ends_well(process) == "answered refused\n"
 
@@ -105,7 +105,7 @@ async def test_unknown_capability_ids_close_the_connection(hostile, mode):
     assert await ends_well(await hostile(mode, "1000")) == "closed\n"
 
 
-async def test_a_guest_with_an_empty_session_reaches_nothing(hostile, node):
+async def test_guest_with_an_empty_session_cannot_use_any_capability(hostile, node):
     """The guest calls every executor method on every id. All calls are refused."""
     process = await hostile("forged")
     assert await ends_well(process) == "refused 24\n"

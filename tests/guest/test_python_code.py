@@ -127,7 +127,7 @@ async def test_compiling_uses_no_pid_and_is_skipped_for_small_programs(compiled)
     assert len(compiled) == 2
 
 
-async def test_a_process_that_waits_for_code_can_be_killed(monkeypatch):
+async def test_process_can_be_killed_while_its_modules_are_being_compiled(monkeypatch):
     asked = asyncio.Event()
 
     async def never(_self, _source):

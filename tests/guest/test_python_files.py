@@ -139,7 +139,7 @@ async def test_granted_directory_shadows_bundled_files(run_python, tmp_path):
     assert await lines(run_python, source, dirs=[Dir(tmp_path / "granted", "/app")]) == ["granted True"]
 
 
-async def test_a_single_file_reads_itself(run_python):
+async def test_single_file_program_can_read_its_own_source(run_python):
     assert await run_python("print(open(__file__).read(5))") == (Exited(0), "print\n", "")
 
 

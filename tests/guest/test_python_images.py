@@ -67,7 +67,7 @@ async def test_traceback_uses_the_current_program_name(run_python, node):
         assert f'File "{name}", line 1' in (await process.stderr.read()).decode()
 
 
-async def test_image_objects_are_immortal(run_python):
+async def test_objects_in_the_interpreter_image_have_immortal_refcounts(run_python):
     """Otherwise each process would dirty every page that it uses, and refcounts could drift to zero."""
     source = """
     import json, sys

@@ -112,7 +112,7 @@ PROGRAMS = {
 
 
 @pytest.mark.parametrize("packages", PROGRAMS)
-async def test_a_package_works(node, tmp_path, packages):
+async def test_popular_package_imports_and_runs(node, tmp_path, packages):
     source, said = PROGRAMS[packages]
     app = tmp_path / "app"
     (app / "pages" / "templates").mkdir(parents=True)

@@ -47,7 +47,7 @@ async def line(process):
     return got
 
 
-async def test_an_empty_session_reaches_nothing(node):
+async def test_empty_session_grants_no_capabilities(node):
     reason, lines, errors = await run(node, "nothing")
     assert (reason.wait_code, errors) == (0, "")
     assert lines == ["[False, False, False, 0, 'refused']"]

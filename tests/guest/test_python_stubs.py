@@ -59,7 +59,7 @@ async def test_using_a_stub_raises_an_error_with_a_remedy(run_python, use, said)
     assert said in problems.splitlines()[-1]
 
 
-async def test_unsupported_compression_looks_like_a_damaged_archive(run_python):
+async def test_unsupported_compression_raises_the_same_error_as_a_damaged_archive(run_python):
     """`tarfile` then tries the next format, and `is_tarfile` returns a result."""
     source = """
         import io, tarfile

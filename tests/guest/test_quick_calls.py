@@ -146,7 +146,7 @@ def test_corrupted_component_does_not_raise():
         assert isinstance(quicken(source[: chosen.randrange(8, len(source))]), bytes)
 
 
-async def test_write_beyond_the_stream_permit_still_traps(node):
+async def test_writing_more_than_check_write_permitted_still_traps(node):
     text = f"(component {ERROR} {STREAMS} {STANDARD} {ECHO.replace('LENGTH', '1')} {SHIM} {RUN})"
     text = text.replace(
         "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MAX_BYTES + 1}) (i32.const 32))"

@@ -113,7 +113,7 @@ async def test_process_exit_fails_waiters_with_the_reason(talking):
     assert told.value.reason == Killed()
 
 
-async def test_capability_of_an_ending_process_is_not_returned(talking):
+async def test_capability_of_a_process_that_is_exiting_is_not_returned(talking):
     process = await talking()
     process.connection.provide(client(Store()))
     process.kill()

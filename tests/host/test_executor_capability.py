@@ -393,7 +393,7 @@ async def test_parent_outside_the_subtree_defaults_to_the_caller(world):
     assert (await grandchild.info()).info.ppid == (await child.info()).info.pid
 
 
-async def test_ended_root_cannot_spawn(world):
+async def test_executor_cannot_spawn_after_its_root_process_has_exited(world):
     root, view = await world.root()
     other = await world.node.spawn(SLEEP)
     root.kill()

@@ -119,7 +119,7 @@ async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
     assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
 
 
-async def test_introduced_session_omits_user_only_and_node_only_capabilities(tmp_path):
+async def test_dialled_session_omits_the_peering_and_questions_capabilities(tmp_path):
     async with started(tmp_path) as (_, cluster, _):
         logged_in, introduced = (
             {extra.name for extra in cluster._sessions.make(cluster.me, Grant(everything=True), **how).extra}

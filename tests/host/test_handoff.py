@@ -175,7 +175,7 @@ async def test_capability_survives_a_reconnection_and_stays_revocable(cluster, r
     assert not await works(cap)
 
 
-async def test_leash_of_the_givers_policy_still_counts_the_calls(tmp_path):
+async def test_policy_leash_on_the_giver_still_counts_calls_after_a_handoff(tmp_path):
     leashed = f"{ALL}\nleash.capStore.max_calls = {{ set = 2 }}"
     async with tenant_cluster(tmp_path, 2, ada=leashed) as cluster:
         async with passed(cluster, Box()) as cap:

@@ -20,7 +20,7 @@ def linked():
     return pairs
 
 
-def test_link_and_unlink_emit_join_and_part_actions():
+def test_link_and_unlink_return_the_matching_actions():
     pairs = Pairs()
     assert pairs.ask("ab", 1, linked=True) == [Join("ab", 1)]
     assert pairs.done("ab") == [Answer(1)]
@@ -64,7 +64,7 @@ def test_refused_unlink_leaves_the_pair_linked():
     assert pairs.ask("ab", 2, linked=False) == [Part("ab")]
 
 
-def test_connection_loss_during_a_step_ends_the_pair():
+def test_connection_loss_during_a_link_request_removes_the_link_state():
     """For a link request this is not an error: it acts like a link to an ended process."""
     pairs = Pairs()
     pairs.ask("ab", 1, linked=True)
@@ -91,7 +91,7 @@ def test_process_exit_removes_the_pair():
     assert len(pairs) == 0
 
 
-def test_withdrawal_finishes_only_the_started_request():
+def test_cancelling_requests_still_completes_the_one_in_progress():
     pairs = Pairs()
     pairs.ask("ab", 1, linked=True)
     pairs.ask("ab", 2, linked=False)

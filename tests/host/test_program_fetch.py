@@ -146,7 +146,7 @@ async def test_next_holder_is_tried_when_one_fails():
     assert await fetcher.fetch(NAME, client(Kept(parts=8))) == CONTENT
 
 
-async def test_holder_named_during_the_search_is_used():
+async def test_source_added_while_a_fetch_is_searching_is_used():
     """The first caller names a holder without the program, and the second caller one that has it."""
     fetcher, others = Fetcher(), []
 

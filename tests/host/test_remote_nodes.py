@@ -80,7 +80,7 @@ async def test_normal_exit_propagates_over_a_cross_node_link(world, c_program):
     assert (await one.monitor()).origin == two.address
 
 
-async def test_exit_reason_names_origin_and_neighbor(world):
+async def test_exit_reason_names_the_original_process_and_the_directly_linked_one(world):
     """The chain spans three nodes, and includes one local link."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     beside, three = await world.at[1].spawn(SLEEP), await world.at[2].spawn(SLEEP)
@@ -290,7 +290,7 @@ async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, ve
     await until(lambda: not any(entry.foreign or entry.monitors for entry in entries))
 
 
-async def test_stale_undo_does_not_remove_a_newer_link(world):
+async def test_late_rollback_does_not_remove_a_newer_link(world):
     """The undo belongs to a link half that has since been replaced."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
@@ -310,7 +310,7 @@ async def test_stale_undo_does_not_remove_a_newer_link(world):
     assert sum(world.links()) == 0
 
 
-async def test_only_the_deciding_node_may_order_links(world):
+async def test_only_the_coordinating_node_may_serialize_link_requests(world):
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
     to_the_other = await world.members[decides].peering(world.members[follows].me)
@@ -382,7 +382,7 @@ def test_foreign_process_formats_and_compares_by_id():
 
 
 # --- waits and monitors ---
-async def test_relayed_wait_fires_once_and_ends_with_the_relay(world):
+async def test_wait_through_an_intermediate_node_completes_once_when_that_node_is_lost(world):
     far = await world.at[0].dial(world.members[1].me.binary)
     process = await far.spawn(SLEEP)
     waits = [asyncio.ensure_future(process.monitor()) for _ in range(10)]

@@ -73,7 +73,7 @@ class World:
 
 
 @pytest.mark.parametrize("seed", range(12))
-async def test_link_halves_agree_after_random_histories(seed):
+async def test_both_nodes_agree_on_links_after_random_operations(seed):
     async with asyncio.timeout(CAP), Cluster(3) as cluster:
         clients = [await cluster.client(number) for number in range(3)]
         world = World(seed, cluster, clients)

@@ -77,7 +77,7 @@ async def test_name_resolves_on_all_nodes_until_it_is_deleted(stores):
         await bert.get("own")
 
 
-async def test_deletion_seen_before_its_events_is_not_reported_as_a_lost_provider(tmp_path, monkeypatch):
+async def test_deleted_name_is_not_reported_as_a_lost_provider_when_watch_events_lag(tmp_path, monkeypatch):
     async def never(_self):
         """Receive no events."""
 

@@ -35,7 +35,7 @@ def test_missing_files_do_not_start_an_empty_store(directory, tmp_path):
         directory.log()
 
 
-def test_a_replica_set_aside_with_a_reason_is_never_replaced(directory, tmp_path):
+def test_quarantined_replica_directory_is_never_overwritten(directory, tmp_path):
     first = directory.put_aside("diverged")
     for member in (2, 3, 4):
         directory.begin(Identity("ab", member, founder=False))

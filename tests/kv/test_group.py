@@ -51,7 +51,7 @@ def test_cluster_without_data_directories_raises():
         where("anna", {})
 
 
-def test_empty_or_superseded_store_gives_way_to_another_store():
+def test_empty_or_superseded_store_is_replaced_by_the_other_store():
     empty_a, empty_b = Copy("a", 1), Copy("b", 1)
     assert must_yield(empty_a, full("b"))
     assert not must_yield(full("b"), empty_a)

@@ -16,7 +16,7 @@ from wetware.kv.core.transaction import Transaction
 EVERYTHING = Grant(everything=True)
 
 
-def test_voter_is_inherited_only_if_exactly_one_node_claims_its_id():
+def test_pre_upgrade_voter_is_recognized_only_if_exactly_one_node_claims_its_id():
     claims = {"anna": 1, "bert": 2, "cleo": 3, "impostor": 3, "learner": 4}
     assert inherit({}, (1, 2, 3), claims, {"anna"}) == {2: "bert"}
     assert inherit({}, (), claims, {"anna"}) == {}
@@ -28,7 +28,7 @@ def test_a_recorded_voter_keeps_its_member_id_until_it_is_granted_peering():
 
 
 @pytest.mark.slow
-def test_an_inherited_voter_counts_for_the_quorum_but_an_impostor_does_not(monkeypatch):
+def test_pre_upgrade_voter_counts_for_the_quorum_but_an_impostor_does_not(monkeypatch):
     async def run(world):
         a, b, c = world.hosts
         await a.store.commit(Transaction(puts={"k": b"1"}))

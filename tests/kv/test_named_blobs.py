@@ -60,7 +60,7 @@ async def test_blob_is_replicated_again_when_a_node_is_lost(nodes):
     assert lost not in holders(nodes, cid)
 
 
-async def test_account_pin_outlives_the_value_that_named_the_blob(nodes, monkeypatch):
+async def test_pinned_blob_stays_after_the_key_that_references_it_is_deleted(nodes, monkeypatch):
     await nodes.start("anna")
     anna = nodes.running["anna"][0]
     cid = await anna.blobs.put(CONTENT, name="mine")

@@ -142,7 +142,7 @@ def test_partitioned_node_creates_no_second_store(monkeypatch):
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (1, 2))])
-def test_a_first_read_leaves_the_store_usable(monkeypatch, seed):
+def test_store_stays_usable_if_its_first_request_is_a_read(monkeypatch, seed):
     async def run(world):
         for _ in range(40):
             await world.hosts[seed].store.get(["k"])

@@ -81,7 +81,7 @@ def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action)
 
 
 @pytest.mark.slow
-def test_write_lost_through_a_stale_replica_is_set_aside_and_reported(monkeypatch, caplog):
+def test_replica_with_writes_that_the_store_lacks_is_quarantined_and_reported(monkeypatch, caplog):
     async def run(world):
         a, b, c = world.hosts
         await put(a, "first")
@@ -112,7 +112,7 @@ def test_write_lost_through_a_stale_replica_is_set_aside_and_reported(monkeypatc
 
 
 @pytest.mark.slow
-def test_a_clone_reached_through_a_stale_heartbeat_is_not_recorded(monkeypatch):
+def test_cloned_node_found_through_a_stale_heartbeat_is_not_added_as_a_member(monkeypatch):
     async def run(world):
         a, b, c = world.hosts
         await put(a, "first")

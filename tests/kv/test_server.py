@@ -23,7 +23,7 @@ async def keys(store, prefix=""):
     return [item.key async for item in store.items(prefix)]
 
 
-async def test_a_handle_can_only_be_narrowed(store):
+async def test_handle_can_be_restricted_but_not_widened(store):
     await store.commit(put={"a/b/1": "x", "a/2": "x", "b": "x"})
     inner = store.narrowed("a/")
     assert await keys(inner) == ["2", "b/1"]

@@ -70,7 +70,7 @@ async def test_answer_reaches_its_requester(questions):
     await given_up(second)
 
 
-async def test_unclaimed_answer_applies_to_the_next_identical_request(questions, clock):
+async def test_answer_to_a_cancelled_call_applies_to_the_next_identical_request(questions, clock):
     waiting = await asked(questions, "email", arguments=("ada",))
     await given_up(waiting)
     (question,) = await questions.list()
@@ -85,7 +85,7 @@ async def test_unclaimed_answer_applies_to_the_next_identical_request(questions,
     assert "late" not in [each.what for each in await questions.list()]
 
 
-async def test_abandoned_request_is_reused_when_repeated(questions):
+async def test_repeating_a_cancelled_call_reuses_its_approval_request(questions):
     await given_up(await asked(questions, "refund?"))
     waiting = await asked(questions, "refund?")
     (question,) = await questions.list()

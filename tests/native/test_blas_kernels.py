@@ -99,7 +99,7 @@ def assert_close(found, expected):
 
 
 @pytest.mark.parametrize("prefix", TYPES)
-def test_gemm(blas, prefix):
+def test_gemm_matches_numpy(blas, prefix):
     alpha, beta = scalars(prefix)
     for (m, n, k), ta, tb, order in itertools.product(SHAPES, "NTC", "NTC", (ROW_MAJOR, COLUMN_MAJOR, None)):
         a, b, c = values(prefix, m, k), values(prefix, k, n), values(prefix, m, n)
@@ -137,7 +137,7 @@ def test_invalid_argument_is_reported_by_position(blas):
 
 
 @pytest.mark.parametrize("prefix", "sd")
-def test_trsm_and_trmm(blas, prefix):
+def test_trsm_and_trmm_match_numpy(blas, prefix):
     for (m, n), side, triangle, transpose, diagonal in itertools.product(
         [(1, 1), (8, 3), (9, 17), (70, 41)], "LR", "UL", "NT", "UN"
     ):
@@ -199,7 +199,7 @@ def test_syrk_and_syr2k_change_only_one_triangle(blas, prefix):
 
 
 @pytest.mark.parametrize("prefix", TYPES)
-def test_gemv(blas, prefix):
+def test_gemv_matches_numpy(blas, prefix):
     alpha, beta = scalars(prefix)
     orders = (ROW_MAJOR, COLUMN_MAJOR, *([None] if prefix in "sd" else []))
     for (m, n), transpose, incx, incy, order in itertools.product(
@@ -216,7 +216,7 @@ def test_gemv(blas, prefix):
 
 
 @pytest.mark.parametrize("prefix", "sd")
-def test_symv_and_ger(blas, prefix):
+def test_symv_and_ger_match_numpy(blas, prefix):
     for n, triangle, incx, incy in itertools.product((1, 37), "UL", (1, -2), (1, 3)):
         a, x, y = values(prefix, n, n), values(prefix, n), values(prefix, n)
         half, (buffer, result) = np.triu(a) if triangle == "U" else np.tril(a), spaced(y, incy)
@@ -232,7 +232,7 @@ def test_symv_and_ger(blas, prefix):
 
 
 @pytest.mark.parametrize("prefix", TYPES)
-def test_dot_and_axpy(blas, prefix):
+def test_dot_and_axpy_match_numpy(blas, prefix):
     alpha = scalars(prefix)[0]
     for n, incx, incy in itertools.product((0, 3, 601), (1, -2), (1, 3)):
         x, y, found = values(prefix, n), values(prefix, n), values(prefix, 1)

@@ -40,7 +40,7 @@ async def end_of(node, program, limits, **options):
 
 
 @pytest.mark.parametrize("name", ["alloc", "alloc_many_memories", "alloc_table"])
-async def test_trap_after_refused_growth_is_a_memory_limit(node, wat_program, name):
+async def test_trap_after_a_failed_grow_is_reported_as_the_memory_limit(node, wat_program, name):
     reason = await end_of(node, wat_program(name), Limits(memory=4 * MIB))
     assert isinstance(reason, Limit)
     assert (reason.which, reason.allowed) == ("memory", 4 * MIB)
@@ -48,11 +48,11 @@ async def test_trap_after_refused_growth_is_a_memory_limit(node, wat_program, na
     assert reason.wait_code == 0xCFFFFFFF
 
 
-async def test_surviving_refused_growth_exits_normally(node, wat_program):
+async def test_guest_that_handles_a_failed_memory_grow_exits_normally(node, wat_program):
     assert await end_of(node, wat_program("alloc_survives"), Limits(memory=4 * MIB)) == Exited(0)
 
 
-async def test_growth_beyond_the_declared_maximum_is_not_a_limit(node, wat_program):
+async def test_growing_past_the_declared_maximum_is_not_reported_as_the_memory_limit(node, wat_program):
     assert isinstance(await end_of(node, wat_program("alloc_own_maximum"), Limits(memory=4 * MIB)), Trapped)
 
 

@@ -173,7 +173,7 @@ async def test_polling_guest_moves_to_the_loop_and_gets_replies(node):
     assert await process.monitor() == Killed()
 
 
-async def test_reply_read_byte_by_byte_counts_once():
+async def test_reading_a_reply_byte_by_byte_counts_as_one_exchange():
     """Otherwise a guest's compute time would be divided by its number of reads, and look short."""
     reader = Reader(asyncio.get_running_loop())
     reader.put(bytes(30))
@@ -182,7 +182,7 @@ async def test_reply_read_byte_by_byte_counts_once():
     assert reader.emptied == 1
 
 
-async def test_guest_that_only_yields_leaves_the_loop(node):
+async def test_guest_that_only_yields_moves_from_the_event_loop_to_a_runner_thread(node):
     process = await node.spawn(YIELDING, raw=True, channel="stream")
     peer = Peer(node, process)
     async with asyncio.timeout(CAP):

@@ -97,7 +97,7 @@ async def test_process_growing_beyond_the_node_limit_is_ended(node, source):
     assert (calm.reason, node.info().memory) == (None, MIB)
 
 
-async def test_growth_that_fits_is_counted(node):
+async def test_memory_growth_within_the_limit_is_charged_to_the_node(node):
     grown = await node.spawn(guest("(drop (memory.grow (i32.const 79)))" + SLEEP_BODY, "poll_oneoff"))
     await until(lambda: node.info().memory == 5 * MIB)
     assert grown.info().memory == 5 * MIB
@@ -108,7 +108,7 @@ async def test_growth_that_fits_is_counted(node):
     assert node.info().memory == len(crowd) * MIB
 
 
-async def test_every_memory_is_counted(node):
+async def test_all_linear_memories_of_a_process_are_charged_to_the_node(node):
     """This includes modules with several memories, and the internal memories of components."""
     two = """(module (memory (export "memory") 1) (memory $b 2) (func (export "_start")
         (drop (memory.grow $b (i32.const 4))) (loop $e (br $e))))"""

@@ -280,7 +280,7 @@ async def test_failed_spawns_use_no_pid_and_leave_no_process(node, wat_program, 
 # --- program objects ---
 
 
-async def test_held_program_survives_cache_eviction(node):
+async def test_referenced_program_can_be_spawned_after_cache_eviction(node):
     program = await node.load(EMPTY)
     for number in range(300):
         await node.load(b'(module (func (export "_start") (drop (i32.const %d))))' % number)
@@ -304,7 +304,7 @@ async def test_changed_file_is_reloaded(node, tmp_path):
         assert await end_of(node, path) == Exited(code)
 
 
-async def test_spinning_start_function_counts_as_running(node):
+async def test_process_is_reported_as_running_while_its_start_function_loops(node):
     process = await node.spawn(SPIN_AT_START)
     await settled(process, "running")
     process.kill()

@@ -41,7 +41,7 @@ async def test_any_exit_propagates_to_linked_processes(node, program):
     assert isinstance(await one.monitor(), Exited | Trapped)
 
 
-async def test_a_ring_of_links_ends_as_a_whole(node):
+async def test_exit_propagates_around_a_ring_of_linked_processes(node):
     ring = [await node.spawn(SLEEPING) for _ in range(20)]
     for one, other in zip(ring, ring[1:] + ring[:1], strict=True):
         one.link(other)

@@ -76,7 +76,7 @@ def test_stdout_and_stderr_lines_on_one_pipe_do_not_interleave(c_program):
         assert re.fullmatch(r"(abc|def) \d+ of 100|half a line", line), line
 
 
-def test_everything_passes_from_stdin_to_stdout(c_program):
+def test_all_of_stdin_is_copied_to_stdout(c_program):
     content = os.urandom(1_000_000)
     with Program("cat", c_program("cat")) as program:
         output, errors = program.end(content)

@@ -87,7 +87,7 @@ def test_full_node_is_retried_when_it_has_capacity():
     assert story.seen(node("a", 2)) == "y>a"
 
 
-def test_only_possibly_started_runs_count_as_attempts():
+def test_run_that_never_started_does_not_count_as_an_attempt():
     story = Story(node("a"), node("b"), node("c"))
     assert story.ask("xy") == "x>a y>b"
     assert story.lost("x", begun=False) == "x>c"

@@ -411,7 +411,7 @@ def test_a_recorded_history_replays():
         assert all(line.startswith("InternalError") for line in refused), "what is refused is a comment"
 
 
-def test_truncated_recording_usually_replays():
+def test_most_truncated_recordings_can_be_replayed():
     """With only the last stimuli recorded, nearly every transcript can still be played to its end."""
     played = 0
     for seed in range(300):

@@ -192,7 +192,7 @@ def test_internal_error_lists_the_most_recent_events():
     ]
 
 
-def test_the_recorder_does_not_keep_the_executors_object_alive():
+def test_event_recorder_holds_no_reference_to_executor_objects():
     class What:
         pass
 

@@ -564,7 +564,7 @@ def test_a_leader_without_quorum_steps_down():
 
 
 @pytest.mark.parametrize("kind", [T.APP_RESP, T.HEARTBEAT_RESP])
-def test_one_response_per_interval_keeps_the_leader_in_office(kind):
+def test_one_response_per_interval_keeps_the_leader_from_stepping_down(kind):
     node = Node(check_quorum=True)
     node.lead()
     for _ in range(5):
@@ -600,7 +600,7 @@ def test_single_voter_leader_never_steps_down():
 
 @pytest.mark.parametrize("settings", [{"check_quorum": True}, {"pre_vote": True}])
 @pytest.mark.parametrize("kind", [T.APP, T.HEARTBEAT])
-def test_stale_leader_is_sent_the_higher_term(settings, kind):
+def test_stale_leader_is_told_about_the_higher_term(settings, kind):
     """Otherwise a node that raised its term while the voters follow the old leader could never rejoin."""
     node = Node(storage=storage_with(term=5), **settings)
     node.step(kind, 2, term=3)

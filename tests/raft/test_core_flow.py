@@ -39,7 +39,7 @@ def test_uncommitted_limit_is_exact_to_the_byte():
         node.raw.propose(b"2")
 
 
-def test_empty_data_always_fits():
+def test_empty_entry_is_never_rejected_by_the_uncommitted_limit():
     node = Node(max_uncommitted_size=1)
     node.lead()
     node.raw.propose(b"12")

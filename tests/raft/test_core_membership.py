@@ -105,7 +105,7 @@ def test_shrinking_the_quorum_can_advance_the_commit_index():
     }
 
 
-def test_newcomers_are_probed_at_once_and_count_as_active():
+def test_new_members_are_probed_immediately_and_count_as_active():
     node = Node(check_quorum=True)
     node.lead()
     node.acknowledge(2, 3)

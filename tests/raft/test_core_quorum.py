@@ -372,7 +372,7 @@ def tracker(*voters, learners=()):
     return made
 
 
-def test_newcomers_start_at_the_end_of_the_log():
+def test_progress_of_a_new_member_starts_at_the_end_of_the_log():
     made = tracker(3, 1, learners=(2,))
     assert list(made.progress) == [1, 2, 3]
     assert [(one.match, one.next, one.learner, one.active) for one in made.progress.values()] == [

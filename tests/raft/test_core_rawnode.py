@@ -43,7 +43,7 @@ def is_empty(ready):
 # --- Ready and advance ------------------------------------------------------------------------------------
 
 
-def test_a_new_node_has_nothing_to_do():
+def test_new_node_has_no_ready_pending():
     node = Node()
     assert not node.raw.has_ready()
     assert is_empty(node.raw.ready())
@@ -245,7 +245,7 @@ def async_leader(**settings):
     return node
 
 
-def test_own_vote_returns_through_the_append_thread():
+def test_own_vote_is_counted_after_the_append_thread_has_stored_it():
     node = Node(voters=(1,), async_storage_writes=True)
     node.raw.campaign()
     append, apply, rest = parts(node.raw.ready())

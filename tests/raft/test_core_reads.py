@@ -33,7 +33,7 @@ def answer_heartbeats(node, *followers):
 # --- by rounds --------------------------------------------------------------------------------------------
 
 
-def test_a_read_waits_for_a_round_of_heartbeats():
+def test_read_waits_for_a_heartbeat_round():
     node = established()
     node.raw.read_index(b"r")
     beats = answer_heartbeats(node)
@@ -263,7 +263,7 @@ def test_waiting_reads_are_bounded():
     node.raw.read_index(b"c")
 
 
-def test_postponed_reads_are_bounded_too():
+def test_number_of_postponed_reads_is_limited():
     node = Node(max_pending_reads=2)
     node.lead()
     node.raw.read_index(b"a")
@@ -276,7 +276,7 @@ def test_postponed_reads_are_bounded_too():
     assert [state.context for state in node.read_states] == [b"a", b"b"]
 
 
-def test_contexts_that_were_never_sent_are_ignored():
+def test_heartbeat_responses_with_unknown_read_contexts_are_ignored():
     reads = Reads(1, 10)
     members = Membership(frozenset({1, 2, 3}))
     assert reads.add(7, 1, b"r")

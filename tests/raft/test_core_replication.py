@@ -252,7 +252,9 @@ def test_entries_with_gaps_are_refused(new):
         ((2, 2, 2), (1, 1), 2, 1, 0),
     ],
 )
-def test_a_rejection_skips_whole_terms(leader, follower, hint_index, hint_term, next_probe):
+def test_rejection_hint_lets_the_leader_skip_whole_conflicting_terms(
+    leader, follower, hint_index, hint_term, next_probe
+):
     """The first probe that the leader sends after the rejection begins at `next_probe` + 1."""
     node = Node(storage=storage_with(leader, term=7))
     node.lead()
@@ -277,7 +279,7 @@ def test_rejection_without_a_term_hint_probes_at_the_hint_index():
     assert (probe.index, len(probe.entries)) == (2, 3)
 
 
-def test_old_rejections_change_nothing():
+def test_stale_append_rejections_are_ignored():
     node = Node(storage=storage_with((1, 1, 1, 1), term=1))
     node.lead()
     node.step(T.APP_RESP, 2, index=2, reject=True, reject_hint=1)
@@ -522,7 +524,7 @@ def test_an_applied_index_beyond_the_commit_index_is_refused():
         Node(storage=storage_with((1, 1), term=1, commit=1), applied=2)
 
 
-def test_large_batches_flow_through_small_windows():
+def test_large_batches_replicate_with_a_small_inflight_window():
     group = Group(
         1, 2, 3, max_size_per_message=100, max_inflight_messages=2, max_committed_size_per_ready=100
     )

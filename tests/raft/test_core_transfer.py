@@ -206,7 +206,7 @@ def test_higher_term_aborts_the_transfer():
     node.raw.propose(b"x")
 
 
-def test_leader_stays_in_office_if_the_timeout_now_message_is_lost():
+def test_leader_keeps_leadership_if_the_timeout_now_message_is_lost():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     group.drop = lambda message: message.type is T.TIMEOUT_NOW

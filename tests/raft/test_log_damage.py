@@ -176,7 +176,7 @@ def test_damage_followed_by_later_batches_is_detected():
         opened(damaged)
 
 
-def test_missing_newest_segment_is_detected_by_the_mark():
+def test_missing_newest_segment_is_detected_by_the_end_of_log_marker():
     fs, names = unacknowledged_log(9)
     fs.put(names[-1], None)
     with pytest.raises(CorruptLogError, match="the file is missing") as caught:
@@ -253,7 +253,7 @@ def test_log_ending_before_its_commit_index_is_detected():
         opened(fs)
 
 
-def test_one_intact_mark_slot_detects_truncation():
+def test_truncation_is_detected_if_one_copy_of_the_end_of_log_marker_is_intact():
     """Marks alternate between two slots. If one is damaged, the other covers all but the last batch."""
     fs, names = unacknowledged_log(3)
     contents = fs.contents(names[0])
@@ -299,7 +299,7 @@ def test_multiple_bit_flips_are_detected_or_harmless():
         outcome(damaged, state)
 
 
-def test_flip_before_the_last_batch_is_detected_without_a_mark():
+def test_bit_flip_before_the_last_batch_is_detected_without_the_end_of_log_marker():
     """If the mark is lost, the batches after the damage prove that it was acknowledged."""
     fs, _ = a_log(close=False)
     fs.put("acknowledged", None)

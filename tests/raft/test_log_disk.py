@@ -75,7 +75,7 @@ def test_failing_disk_stops_appends_and_keeps_data(operation):
         assert held(log) == before
 
 
-def test_failed_mark_write_stops_the_next_append():
+def test_append_fails_after_the_end_of_log_marker_could_not_be_written():
     """The batch itself is durable, so it is acknowledged."""
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)

@@ -214,7 +214,7 @@ def test_segments_roll_over_at_their_size_limit(fs):
     assert [size > 4096 for size in sizes] == [False, False, True, False]
 
 
-def test_a_vote_alone_is_stored():
+def test_vote_without_entries_is_persisted():
     fs = SimulatedDisk(random.Random(0))
     log = opened(fs)
     log.save(HardState(3, 0, 0))
@@ -281,7 +281,7 @@ def test_commit_of_a_membership_change_is_synced():
         assert log.stored_commit == 6, "the change at 8 was replaced"
 
 
-def test_a_step_is_one_write_and_one_sync():
+def test_each_save_takes_one_write_and_one_fsync():
     fs = SimulatedDisk(random.Random(0))
     done = []
     with opened(fs, LogConfig()) as log:
@@ -298,7 +298,7 @@ def test_a_step_is_one_write_and_one_sync():
     ]
 
 
-def test_prepared_write_is_invisible_until_adopted(fs):
+def test_prepared_write_is_not_visible_until_it_is_completed(fs):
     """Between `prepare` and `adopt`, the core sees the previous state."""
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 3))
@@ -310,7 +310,7 @@ def test_prepared_write_is_invisible_until_adopted(fs):
         assert log.initial_state()[0] == HardState(2, 2, 1)
 
 
-def test_total_size_refuses_entries_until_compacted(fs):
+def test_log_at_its_size_limit_refuses_entries_until_compacted(fs):
     config = LogConfig(segment_size=4096, total_size=20_000)
     with opened(fs, config) as log:
         index = 0

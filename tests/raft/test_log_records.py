@@ -93,20 +93,20 @@ def test_later_batch_is_found_at_any_offset_after_damage():
         assert is_later_batch(data, 0, salt=SALT, batch=0)
 
 
-def test_rest_of_a_torn_batch_is_not_a_later_batch():
+def test_remainder_of_a_torn_write_is_not_mistaken_for_a_valid_batch():
     data, offsets, _ = batch(b"torn", b"reached the disk", b"reached it too")
     torn = bytes(offsets[1]) + bytes(data[offsets[1] :])
     assert read(torn) == ([], 0)
     assert not is_later_batch(torn, 0, salt=SALT, batch=0)
 
 
-def test_salt_in_random_data_is_not_a_later_batch():
+def test_random_data_containing_the_salt_is_not_mistaken_for_a_valid_batch():
     rng = random.Random(1)
     noise = b"".join(SALT.to_bytes(4, "little") + rng.randbytes(rng.randint(0, 80)) for _ in range(500))
     assert not is_later_batch(noise, 0, salt=SALT, batch=0)
 
 
-def test_records_embedded_in_an_entry_are_not_a_later_batch():
+def test_records_inside_an_entry_payload_are_not_mistaken_for_a_valid_batch():
     """Records copied into an entry are at the wrong offset."""
     inner, _, _ = batch(b"inner", number=9)
     data, _, _ = batch(bytes(inner))
@@ -138,7 +138,7 @@ def test_segment_header_round_trips_and_detects_damage():
         assert SegmentHeader.decode(bytes(flipped)) is None
 
 
-def test_mark_round_trips_and_detects_damage():
+def test_end_of_log_marker_round_trips_and_detects_damage():
     mark = Mark(3, 4096, 17, 0xDEAD)
     data = mark.encode(b"i" * 16)
     assert len(data) == MARK_SIZE

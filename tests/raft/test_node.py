@@ -264,7 +264,7 @@ async def test_exit_during_snapshot_or_restore_fails_at_most_that_member():
         assert await group.nodes[1].get(b"7") == b"x" * 100
 
 
-async def test_shutdown_during_apply_is_not_a_refusal():
+async def test_shutdown_during_apply_is_not_reported_as_a_rejected_command():
     begun = asyncio.Event()
 
     class Stuck(ItemMap):

@@ -80,7 +80,7 @@ async def test_concurrent_calls_all_return_and_carry_each_reply_once(group):
     assert all(not answer.answer for answer in [await call for call in others])
 
 
-async def test_peer_that_cancelled_gets_a_separate_call(group):
+async def test_reply_is_sent_in_a_separate_call_if_the_peer_cancelled_its_own(group):
     node, peer = group
     heard = Message(MessageType.HEARTBEAT_RESP, to=1, from_=2, term=1)  # needs no reply
     call = Raft(hook_of(node.capability)).send(msg=encode_batch([heard]), takes_answer=True)

@@ -81,7 +81,7 @@ def test_every_truncation_and_bit_flip_is_refused_or_harmless():
 
 
 @pytest.mark.parametrize("sender", [0, 1, APPEND_THREAD, APPLY_THREAD])
-def test_own_or_thread_sender_ids_are_refused(sender):
+def test_message_from_the_local_or_a_storage_thread_id_is_refused(sender):
     with pytest.raises(ProtocolError, match="sender"):
         decode_batch(encode_batch([Message(MessageType.APP_RESP, to=1, from_=sender, term=1)]), 1)
     head = encode_snapshot_head(
@@ -91,7 +91,7 @@ def test_own_or_thread_sender_ids_are_refused(sender):
         decode_snapshot_head(head, 1)
 
 
-def test_own_forwarded_messages_are_dropped():
+def test_message_forwarded_back_to_its_sender_is_dropped():
     back = [Message(kind, to=1, from_=1, entries=[Entry(data=b"asked")]) for kind in sorted(FORWARDED)]
     other = Message(MessageType.HEARTBEAT, to=1, from_=2, term=3)
     assert decode_batch(encode_batch([*back, other]), 1, 2) == [other]
@@ -114,7 +114,7 @@ def test_local_message_types_are_refused(kind):
         decode_batch(encode_batch([message]), 1)
 
 
-def test_messages_for_others_are_refused():
+def test_message_addressed_to_another_member_is_refused():
     with pytest.raises(ProtocolError, match="member 1 arrived at member 2"):
         decode_batch(encode_batch(MESSAGES), 2)
 

@@ -89,7 +89,7 @@ def test_commit_is_announced_after_a_delay_or_with_an_append():
     assert (told(node), notifications.due) == ([], None)
 
 
-def test_recent_requester_is_notified_immediately():
+def test_follower_that_recently_proposed_learns_the_commit_index_immediately():
     node, notifications = leading()
     notifications.send(1.0)
     notifications.request_from(2)

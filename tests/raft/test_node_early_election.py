@@ -42,7 +42,7 @@ def test_a_lost_leader_is_replaced_after_a_random_delay():
         assert follower.ticks_until_campaign() == draw
 
 
-def test_the_loss_of_another_member_changes_nothing():
+def test_losing_a_follower_does_not_trigger_an_election():
     follower = Follower()
     follower.early.leader_lost(2)
     assert follower.ticks_until_campaign() is None

@@ -75,7 +75,7 @@ def test_slow_newcomer_does_not_delay_others():
     assert leader.told == [(3, None), (4, None)]
 
 
-def test_satisfied_goal_completes_immediately():
+def test_membership_request_that_is_already_satisfied_completes_immediately():
     leader = Leader(1, 2)
     leader.want("a", 2, Goal.VOTER)
     leader.want("b", 7, Goal.GONE)
@@ -117,7 +117,7 @@ def test_a_voter_may_become_a_learner():
     assert leader.state == ConfState((1,), learners=(2,))
 
 
-def test_no_step_is_taken_during_joint_consensus():
+def test_no_membership_change_starts_during_joint_consensus():
     leader = Leader(1, 2)
     leader.state = leader.state._replace(voters_outgoing=(1, 3))
     leader.want("a", 2, Goal.VOTER)
@@ -156,7 +156,7 @@ def test_newcomer_requested_again_during_removal_stays():
     assert (leader.state, leader.told) == (ConfState((1, 2)), [("b", None)])
 
 
-def test_lost_leadership_returns_pending_requests():
+def test_pending_membership_requests_fail_when_leadership_is_lost():
     leader = Leader(1)
     leader.want("a", 2, Goal.VOTER)
     leader.want("b", 3, Goal.VOTER)

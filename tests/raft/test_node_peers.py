@@ -198,7 +198,7 @@ def test_batch_sender_must_match_the_caller():
 
 
 @pytest.mark.interpreted
-async def test_remaining_voter_learns_that_it_is_alone():
+async def test_last_remaining_voter_learns_that_the_other_was_removed():
     """The leader of two removes itself. It refuses its vote, and must then report the commit index."""
     async with group_of(1, 2) as group:
         leader = next(node for node in group.nodes.values() if node.member.leads())

@@ -125,7 +125,7 @@ def test_timeout_error_shows_whether_the_outcome_is_unknown():
     assert len(log.proposals) == 0
 
 
-def test_abandoned_command_is_not_applied_after_its_successor():
+def test_timed_out_command_is_not_applied_after_a_later_command():
     log = Log()
     log.proposals.put("warm", b"0", 9)
     log.settle()

@@ -52,7 +52,7 @@ class Leader:
             assert set(self.entry(*quick)) == set(self.others)
 
 
-def test_slower_follower_is_paused_after_a_trial():
+def test_slower_follower_is_paused_after_a_latency_comparison():
     leader = Leader()
     leader.try_out(3)
     assert leader.node.raw.paused_followers == {2}
@@ -69,7 +69,7 @@ def test_paused_follower_gets_entries_with_the_commit_notification():
     assert leader.told()[2] == 5
 
 
-def test_late_entry_is_sent_to_all_followers_and_starts_a_new_trial():
+def test_slow_commit_resumes_all_followers_and_starts_a_new_latency_comparison():
     leader = Leader()
     leader.try_out(3)
     leader.node.raw.propose(b"x")
@@ -98,7 +98,7 @@ def test_lateness_threshold_follows_typical_latency():
     assert leader.thrifty.late == MAX_TIMEOUT_SECONDS
 
 
-def test_faster_follower_is_found_in_the_next_trial():
+def test_faster_follower_is_selected_in_the_next_latency_comparison():
     leader = Leader()
     leader.try_out(3)
     leader.look(PROBE_INTERVAL_SECONDS)
@@ -121,7 +121,7 @@ def test_time_as_a_follower_does_not_affect_the_threshold():
     assert leader.thrifty.late == MIN_TIMEOUT_SECONDS
 
 
-def test_requesting_follower_is_not_paused():
+def test_follower_that_forwards_proposals_is_not_paused():
     leader = Leader()
     leader.try_out(3)
     leader.asking = (2,)

@@ -20,7 +20,7 @@ def until_here(pace: WriteLatency, seconds: float) -> int:
     return count
 
 
-def test_unmeasured_disk_uses_the_thread() -> None:
+def test_writes_use_the_io_thread_until_disk_latency_is_measured() -> None:
     assert not WriteLatency().here(100)
     assert 0 < until_here(WriteLatency(), FAST) < 20
 
@@ -54,7 +54,7 @@ def test_slow_disk_always_uses_the_thread() -> None:
     assert until_here(pace, SLOW) == 10_000
 
 
-def test_disk_is_trusted_again_after_one_stall() -> None:
+def test_writes_return_to_the_event_loop_after_a_single_disk_stall() -> None:
     pace = settled()
     pace.took(30.0)
     assert 1000 < until_here(pace, FAST) < 10_000

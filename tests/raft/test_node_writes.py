@@ -79,7 +79,7 @@ def test_snapshot_is_written_separately():
     assert places(waiting.next()) == [(2, 10)]
 
 
-def test_other_work_keeps_its_order():
+def test_non_append_operations_keep_their_order():
     waiting = queue(append((1, 5)))
     waiting.add(AdoptSnapshot(file=None))
     waiting.append(append((1, 6)))
@@ -279,7 +279,7 @@ def test_the_commit_of_a_membership_change_is_written_without_waiting_for_entrie
         assert store.stored_commit == 3
 
 
-def test_known_membership_change_is_written_without_a_tick(tmp_path):
+def test_commit_of_an_already_stored_membership_change_is_written_immediately(tmp_path):
     with DurableLog.open(tmp_path) as store:
         store.save(snapshot=Snapshot.founding((1, 2, 3)))
         change = ConfChange.add_voter(4)

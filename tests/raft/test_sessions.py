@@ -50,7 +50,7 @@ def test_a_repeated_command_is_executed_once():
     assert replica.executed == [(1, 1, b"add")]
 
 
-def test_a_refusal_is_remembered_too():
+def test_rejected_command_returns_the_same_error_when_retried():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     data = client.encode(client.next(), b"refuse")
@@ -58,7 +58,7 @@ def test_a_refusal_is_remembered_too():
     assert len(replica.executed) == 1
 
 
-def test_commands_may_come_in_any_order():
+def test_commands_of_a_session_can_arrive_out_of_order():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     sequences = [client.next() for _ in range(5)]

@@ -74,13 +74,13 @@ def test_long_simulation_passes(seed):
     simulate(seed, 30_000)
 
 
-def test_the_same_seed_takes_the_same_steps():
+def test_same_seed_gives_the_same_run():
     first = [simulate(seed, 1000) for seed in range(5)]
     assert [simulate(seed, 1000) for seed in range(5)] == first
     assert len({result.trace for result in first}) == 5
 
 
-def test_the_same_seed_takes_the_same_steps_in_another_process():
+def test_same_seed_gives_the_same_run_in_another_process():
     """Nothing depends on hash seeds, addresses, or earlier runs."""
     program = (
         "from wetware.raft.testing import simulate; print([simulate(seed, 800).trace for seed in (3, 4)])"

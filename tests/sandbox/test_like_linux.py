@@ -103,7 +103,7 @@ async def test_strftime_directives_match_glibc(node):
         ("import decimal\n{decimal.Decimal(1): 1, '1': 2}", None),
     ],
 )
-async def test_ordinary_calls_return_their_values(node, source, value):
+async def test_common_os_and_time_calls_return_plausible_values(node, source, value):
     result = await node.run(source)
     assert (result.ok, result.value) == (True, value), result.stderr
 
@@ -120,7 +120,7 @@ async def test_hint_names_the_cause(node, source, hint):
     assert hint in (await node.run(source)).stderr.rpartition("hint:")[2]
 
 
-async def test_database_lock_ends_with_its_process_and_other_directories_stay(node, tmp_path):
+async def test_sqlite_lock_is_released_when_its_process_exits(node, tmp_path):
     dirs = [Dir(tmp_path, "/data", writable=True)]
     connect = "import os, sqlite3\ndb = sqlite3.connect('/data/a.db', timeout=0)\n"
     write = "db.executescript('create table t(x); insert into t values (1); begin; delete from t')\n"
@@ -130,7 +130,7 @@ async def test_database_lock_ends_with_its_process_and_other_directories_stay(no
 
 
 @pytest.mark.slow
-async def test_session_saved_in_a_transaction_keeps_its_lock_and_its_forks_get_new_seeds(tmp_path):
+async def test_session_saved_in_a_transaction_keeps_its_lock_and_forks_are_reseeded(tmp_path):
     begin = (
         "import random, sqlite3\ndb = sqlite3.connect('a.db')\ndb.executescript('begin; create table t(x)')"
     )

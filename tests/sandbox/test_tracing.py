@@ -120,7 +120,7 @@ class TestInside:
         assert (first_call.parent, second_call.parent) == (first.context, second.context)
 
     @pytest.mark.slow
-    async def test_attempts_and_turns_are_linked_to_their_submission(self, spans, tmp_path):
+    async def test_job_and_function_spans_link_to_the_span_that_submitted_them(self, spans, tmp_path):
         async with (
             Node(data=tmp_path / "data") as node,
             NodeCluster(node, runtime=RuntimeDirectory(tmp_path / "run")),

@@ -32,7 +32,7 @@ def test_each_chunk_is_requested_once():
     assert sorted(asked) == list(range(8))
 
 
-def test_downloads_start_at_different_chunks():
+def test_concurrent_downloads_start_at_different_chunks():
     assert {self.next("a", 0.0).first for self in map(a_download, (0, 3, 7))} == {0, 3, 7}
 
 

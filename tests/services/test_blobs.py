@@ -48,7 +48,7 @@ async def test_blob_round_trips_between_nodes(tmp_path, data):
                 await question
 
 
-async def test_a_handle_can_only_be_narrowed(tmp_path, data):
+async def test_handle_can_be_restricted_but_not_widened(tmp_path, data):
     async with blob_nodes(tmp_path, 1) as world:
         whole = world.nodes[0].blobs
         cid, other = await whole.put(data), await whole.put(b"other")

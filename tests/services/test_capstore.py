@@ -131,7 +131,7 @@ async def test_listing_is_paginated(place, monkeypatch):
 
 
 # --- permissions ---
-async def test_a_handle_can_only_be_narrowed(place):
+async def test_handle_can_be_restricted_but_not_widened(place):
     store = place.client()
     await store.set("a", Thing())
     reader, writer = store.read_only(), store.write_only()
@@ -385,7 +385,7 @@ async def test_watch_is_filtered_by_prefix(place):
     assert (await anext(watching)).state == "deleted"
 
 
-async def test_a_slow_watcher_gets_the_last_state(place, monkeypatch):
+async def test_slow_watcher_eventually_gets_the_latest_state(place, monkeypatch):
     """This holds even if the deletion history was truncated meanwhile."""
     monkeypatch.setattr("wetware.services.capstore.core.table.MAX_TOMBSTONES", 2)
     store = place.client()

@@ -122,7 +122,7 @@ def test_select_never_pairs_with_itself():
     tell(Bench(a=0), "x: a!1 | a?\ny: a!2 | a? -> x got 2, y sent")
 
 
-def test_a_returned_value_keeps_its_place():
+def test_redelivered_value_keeps_its_position_in_the_queue():
     tell(
         Bench(c=2),
         """

@@ -214,7 +214,7 @@ async def test_unacknowledged_value_is_redelivered_when_its_receiver_dies(place)
     assert await all_of(channel) == []
 
 
-async def test_numbered_deliveries_of_a_dead_receiver_are_redelivered(place):
+async def test_batched_unacknowledged_values_of_a_dead_receiver_are_redelivered(place):
     channel = Channel.make(str, 4)
     connection, there = place.over(channel)
     for value in "abcd":
@@ -271,7 +271,7 @@ async def test_acknowledgement_piggybacks_on_the_next_receive(monkeypatch):
     assert len(told) < 5
 
 
-async def test_receive_works_with_only_the_take_method(place):
+async def test_receive_works_with_a_server_that_implements_only_take(place):
     """Such a membrane predates numbered deliveries."""
     channel = Channel.make(str, 1)
     await channel.send("a")

@@ -87,7 +87,7 @@ async def test_publish_by_a_revoked_account_reports_the_reason():
         assert told == ["the account is locked"]
 
 
-async def test_small_batches_are_acknowledged_in_threes(monkeypatch):
+async def test_small_batches_are_acknowledged_three_at_a_time(monkeypatch):
     """Messages are delivered before the publisher gets its acknowledgement."""
     monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", CAP)
     async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:

@@ -60,7 +60,7 @@ def contents(box):
 
 
 # --- local ---
-def test_topic_lives_until_its_last_hold_is_released():
+def test_topic_exists_until_its_last_reference_is_released():
     """Releasing the first hold, even twice, does not affect the others."""
     core = Core()
     first, *others = [core.join() for _ in range(32)]
@@ -123,7 +123,7 @@ def test_topics_are_bounded():
 
 
 # --- other nodes ---
-def test_batches_go_only_to_interested_nodes():
+def test_batches_go_only_to_subscribed_nodes():
     core = Core()
     hold = core.join()
     assert not core.topics.publish(hold.topic, [b"1"])
@@ -140,7 +140,7 @@ def test_batches_go_only_to_interested_nodes():
     assert core.sent() == []
 
 
-def test_remote_interest_expires():
+def test_remote_subscription_expires():
     core = Core()
     core.topics.wants(OTHER, ["news"], 0.0)
     core.topics.wants(THIRD, ["news"], 1.0)
@@ -152,7 +152,7 @@ def test_remote_interest_expires():
     assert core.topics.expire(1000.0) == []
 
 
-def test_remote_interest_is_bounded():
+def test_number_of_remote_subscriptions_is_limited():
     core = Core()
     core.topics.wants(OTHER, ["news"], 0.0)
     with pytest.raises(LimitError):
@@ -193,7 +193,7 @@ def test_gaps_are_counted_and_duplicates_dropped():
     assert core.topics.ignored == 4
 
 
-def test_position_excludes_unsent_messages():
+def test_announced_sequence_number_excludes_unsent_messages():
     core = Core()
     hold = core.join()
     core.topics.wants(OTHER, ["news"], 0.0)

@@ -40,7 +40,7 @@ def price(item: str) -> float:
     return 2.5
 
 
-def test_memory_is_the_peak_of_the_sum():
+def test_memory_usage_is_the_peak_of_the_total_over_all_processes():
     usage = Usage()
     one, two, three = Fiber(1_000_000_000, 10), Fiber(500_000_000, 20), Fiber(0, 5)
     for fiber in (one, two):

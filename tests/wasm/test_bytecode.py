@@ -104,7 +104,7 @@ def test_unpin_or_pin_of_a_missing_entry_raises():
         cache.pin(Cid.of(b"other"))
 
 
-def test_unpinning_counts_as_a_use():
+def test_unpinning_marks_an_entry_as_recently_used():
     cache = BytecodeCache(max_count=2)
     a = cache.put(b"a", pin=True)
     b = cache.put(b"b")

@@ -150,7 +150,7 @@ def test_entry_rejected_by_the_engine_is_removed(cache, caplog):
     assert cache.load(key(), Path.read_bytes) is None
 
 
-def test_vanished_entry_is_a_silent_miss(cache, caplog):
+def test_externally_deleted_entry_is_a_cache_miss_without_a_warning(cache, caplog):
     path = cache.store(key(), CODE)
 
     def vanish(found):
@@ -206,7 +206,7 @@ def test_stale_scratch_files_are_removed(cache):
     assert new.exists()
 
 
-def test_scratch_file_can_be_adopted(cache):
+def test_temporary_file_can_be_moved_into_the_cache(cache):
     scratch = cache.scratch()
     scratch.write_bytes(CODE)
     path = cache.adopt(key(), scratch)
@@ -215,7 +215,7 @@ def test_scratch_file_can_be_adopted(cache):
     assert cache.find(key()) == path
 
 
-def test_scratch_file_stays_usable_if_adoption_fails(tmp_path, caplog):
+def test_temporary_file_stays_usable_if_it_cannot_be_moved_into_the_cache(tmp_path, caplog):
     cache = CompiledCache(tmp_path / "cache", max_bytes=100)
     scratch = cache.scratch()
     scratch.write_bytes(CODE)
@@ -263,7 +263,7 @@ def test_several_processes_share_the_cache(tmp_path):
     assert CompiledCache(tmp_path / "cache").total_bytes <= 200_000
 
 
-def test_threads_agree_on_the_secret(tmp_path):
+def test_concurrent_threads_create_a_single_cache_secret(tmp_path):
     directory, secrets = private_directory(tmp_path / "d"), []
     threads = [threading.Thread(target=lambda: secrets.append(secret_in(directory))) for _ in range(16)]
     for thread in threads:

@@ -49,7 +49,7 @@ def test_busy_loop_yields_the_gil(time):
     assert PAUSE_SECONDS <= BUSY_LOOK / 20
 
 
-def test_slow_machine_scales_yield_and_interval_equally():
+def test_slow_machine_scales_the_yield_time_and_the_check_interval_equally():
     time = Time(seconds=8 * PAUSE_SECONDS)
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3
@@ -65,7 +65,7 @@ def test_idle_loop_is_checked_less_often(time):
     assert time.passes(0.1) == BUSY_LOOK
 
 
-def test_no_checks_while_no_runner_waits(time):
+def test_gil_is_not_yielded_while_no_runner_thread_waits(time):
     time.gil_yield.begin()
     time.gil_yield.begin()
     time.wanted = False

@@ -89,7 +89,7 @@ def test_growth_beyond_the_reservation_fails(image):
     memory.unmap()
 
 
-def test_images_match_their_copies_in_any_order(pages, image):
+def test_memory_images_match_plain_copies_after_random_operations(pages, image):
     rng = random.Random(3)
     memory = _Memory(image, ROOM)
     copies = []

@@ -39,7 +39,7 @@ def test_unexpected_instruction_leaves_memory_unchanged():
     assert memory == before
 
 
-def test_memory_without_a_note_is_unchanged():
+def test_memory_without_an_object_list_is_unchanged():
     memory = bytearray(b"\1\0\0\0" * 100)
     assert make_immortal(memory) == 0
     assert memory == b"\1\0\0\0" * 100

@@ -96,7 +96,7 @@ def test_arbitrary_bytes_parse_or_are_refused(data):
 
 @settings(max_examples=300, deadline=None)
 @given(st.binary(max_size=300))
-def test_growth_finder_stays_in_bounds_on_arbitrary_bytes(data):
+def test_scan_for_grow_instructions_stays_in_bounds_on_arbitrary_bytes(data):
     try:
         found = GrowthFinder().find(data, 0, len(data))
     except UnknownInstructionError:
@@ -106,7 +106,7 @@ def test_growth_finder_stays_in_bounds_on_arbitrary_bytes(data):
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_growth_finder_tolerates_mutated_code(seed):
+def test_scan_for_grow_instructions_tolerates_mutated_code(seed):
     random_ = random.Random(seed)
     for _ in range(2000):
         code = bytes(

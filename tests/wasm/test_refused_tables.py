@@ -38,7 +38,7 @@ async def node():
     ids=["no memory", "a memory", "another type", "a maximum beyond the limit", "two memories"],
 )
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_abnormal_exit_after_refused_growth_is_a_memory_limit(node, source, isolation):
+async def test_crash_after_a_failed_grow_is_reported_as_the_memory_limit(node, source, isolation):
     process = await node.spawn(source, limits=SMALL, isolation=isolation)
     assert await process.monitor() == Limit("memory", None, SMALL.memory, str(UNREACHABLE))
 

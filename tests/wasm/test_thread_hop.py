@@ -22,7 +22,7 @@ def test_thresholds_are_proportional_to_the_thread_switch_cost():
         assert getattr(slow, name) == 2 * getattr(quick, name)
 
 
-def test_thresholds_stay_ordered_and_below_a_tick():
+def test_thresholds_stay_ordered_and_below_the_preemption_interval():
     for hop in (MIN_HOP_NS, MAX_HOP_NS):
         thresholds = Thresholds.of(hop)
         assert thresholds.tiny < thresholds.short < thresholds.long < TICK_SECONDS * 1e9

@@ -110,7 +110,7 @@ async def rent():
 """
 
 
-async def test_reused_name_gets_new_idempotency_keys_and_addresses_and_keeps_early_answers(node):
+async def test_function_with_a_reused_name_gets_new_idempotency_keys_and_reply_addresses(node):
     functions, paid = node.functions, {}
 
     class Bank:
@@ -178,7 +178,7 @@ async def report():
 """
 
 
-async def test_result_has_the_outputs_of_all_turns_and_states_are_released(node):
+async def test_result_has_the_output_of_all_turns_and_saved_states_are_deleted(node):
     functions = node.functions
     await functions.start(WHOLE, name="f")
     for _ in range(2):
@@ -207,7 +207,7 @@ async def reserve():
 """
 
 
-async def test_unsavable_turn_runs_once_and_cancellation_runs_its_finally_block(node, monkeypatch):
+async def test_function_that_cannot_be_saved_runs_once_and_can_be_cancelled_cleanly(node, monkeypatch):
     async def full(*_arguments):
         raise LimitError("the disk is nearly full")
 
@@ -261,7 +261,7 @@ async def pay():
 
 
 @pytest.mark.slow
-async def test_repeated_turn_asks_again_if_its_question_has_changed(node, monkeypatch):
+async def test_retried_function_asks_again_if_its_question_has_changed(node, monkeypatch):
     functions, amounts = node.functions, [99999, 150, 150]
     records = Store(node.guests.store.service.own(""))
     questions = FunctionQuestions(lambda: records)

@@ -175,7 +175,7 @@ async def test_invalid_record_does_not_affect_other_jobs(world):
 
 
 @simulated
-async def test_order_is_exact_with_concurrency_one(world):
+async def test_jobs_start_in_strict_fifo_order_with_concurrency_one(world):
     jobs, keys = world.queue(), list("zebrafinch")
     await jobs.add(dict.fromkeys(keys[:6], 0.1))
     await jobs.add(dict.fromkeys(keys[6:], 0.1))
