@@ -461,19 +461,20 @@ def wheel() -> int:
     return 0
 
 
-def data() -> int:
-    """Build wetware-data (numpy, pandas and others for guests) in dist/, and install it into `.venv`."""
+def data(groups: list[str], extra: list[str]) -> int:
+    """Build groups of guest packages (numpy, pandas and others) in dist/, and install them into `.venv`."""
     set_up("dev")
     pip = [str(word) for word in read_stamp()["pip"]]  # type: ignore[attr-defined]  # set_up wrote a list
     run(
-        "building the package wetware-data",
-        [str(PYTHON), str(ROOT / "native" / "data_package.py")],
-        "see the output above; finished parts are cached in dist/data",
+        "building the guest packages",
+        [str(PYTHON), str(ROOT / "native" / "data_package.py"), *groups, *extra],
+        "see the output above; the same command resumes the build",
     )
-    made = max((ROOT / "dist").glob("wetware_data-*.whl"), key=lambda path: path.stat().st_mtime)
+    patterns = ["*"] if "all" in groups else ["data", *groups]
+    found = {path for name in patterns for path in (ROOT / "dist").glob(f"wetware_{name}[-_]*.whl")}
     run(
-        "installing it",
-        [*pip, "install", "--quiet", "--no-deps", "--force-reinstall", str(made)],
+        "installing them",
+        [*pip, "install", "--quiet", "--no-deps", "--force-reinstall", *sorted(map(str, found))],
         "see the output above",
     )
     say("ready: wetware.run('import pandas', packages=['pandas'])")
@@ -576,10 +577,13 @@ def parse(arguments: list[str]) -> tuple[str, list[str], list[str]]:
     commands.add_parser("setup", help="only set up .venv, with everything the tests need")
     commands.add_parser("docs", help="build the documentation site in build/docs")
     commands.add_parser("wheel", help="build a release wheel in dist/")
-    commands.add_parser("data", help="build and install wetware-data (numpy, pandas); 10 minutes once")
+    data_parser = commands.add_parser(
+        "data", help="build and install guest packages; by default numpy, pandas"
+    )
+    data_parser.add_argument("names", nargs="*", metavar="GROUP", help="a group of native/recipes, or all")
     commands.add_parser("clean", help="remove .venv, build, dist and tool caches")
     parsed = parser.parse_args(arguments)
-    if extra and parsed.command not in {"test", "integration", "slow", "bench", "newest"}:
+    if extra and parsed.command not in {"test", "integration", "slow", "bench", "newest", "data"}:
         parser.error(f"{parsed.command} does not accept arguments after --")
     return parsed.command, getattr(parsed, "names", []), extra
 
@@ -608,7 +612,7 @@ def main(arguments: list[str]) -> int:
     if command == "wheel":
         return wheel()
     if command == "data":
-        return data()
+        return data(names, extra)
     set_up("dev", interpreter=command == "setup")
     if command == "check":
         return min(check(), 1)

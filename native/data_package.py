@@ -1,110 +1,173 @@
-"""Builds the package `wetware-data`: numpy, pandas, pydantic and regex, precompiled for the sandbox.
+"""Builds the distributions behind wetware's extras, such as `wetware[data]`.
 
-    python native/data_package.py [FOLDER]      # writes the wheel into FOLDER, by default dist/
-
-Wheels that are already in FOLDER/data are reused. Building the pandas wheel takes eight minutes
-(`build.py`), and precompiling takes four. regex is included for nltk.
+Each has the wheels of one group of recipes, with their native code and bytecode compiled in advance.
+`wetware/wasm/python/data_package.py` describes the layout, and docs/building-packages.md the commands.
 """
 
 from __future__ import annotations
 
+import argparse
 import asyncio
-import dataclasses
+import email
+import json
 import platform
 import sys
-import tempfile
 import zipfile
 from importlib.metadata import version
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from builder.recipe import read_recipes, with_dependencies
+from builder import wheel_file
+from builder.precompile import bytecode_of, native_code_of
+from builder.recipe import NATIVE, read_recipes, with_dependencies
 from builder.steps import build, wheels_of
+from builder.system import BuildError, exit_on_failure, say
 from builder.workspace import Workspace
 
-from wetware.wasm.component.linkage import ComponentLinkage
-from wetware.wasm.engine import Engine
-from wetware.wasm.image_memory import ImageMemories
-from wetware.wasm.loading.compiler import Compiler, open_cache
-from wetware.wasm.python import runner
-from wetware.wasm.python.data_package import CODE, CONSTRAINTS, NAME, WHEELS
-from wetware.wasm.python.interpreter_files import write_linked
-from wetware.wasm.python.own_interpreter import libraries_in
-from wetware.wasm.python.packaged import compile_into
-from wetware.wasm.python.wheels import read_wheel
+from wetware.errors import WetwareError
+from wetware.wasm.python.data_package import BYTECODE, CODE, INDEX, NAME, WHEELS
+from wetware.wasm.python.guest_pip import ENVIRONMENT
+from wetware.wasm.python.wheels import normalized
 
-HERE = Path(__file__).parent
-EPOCH = (1980, 1, 1, 0, 0, 0)
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
 
+    from builder.recipe import Recipe
 
-def say(line: str) -> None:
-    """Print a progress message."""
-    print(f"==> {line}", flush=True)
+BASE_GROUP = "data"
+"""The group that all others require."""
+MAX_WHEEL_BYTES = 95_000_000
+"""PyPI accepts files of up to 100 MB."""
+ENTRY_BYTES = 1_000
+"""An upper bound for a file's zip headers and its line in RECORD."""
 
 
-def gather_wheels(folder: Path) -> list[Path]:
-    """Return the wheels with native code, building or fetching the missing ones."""
-    recipes, workspace = read_recipes(), dataclasses.replace(Workspace.from_environment(), wheels=folder)
-    chosen = with_dependencies([name for name in recipes if recipes[name].group == "data"], recipes)
-    for recipe in chosen:
-        build(recipe, recipes, workspace)
-    return [path for recipe in chosen for path in wheels_of(recipe, workspace)]
+def chosen_groups(names: Sequence[str], recipes: Mapping[str, Recipe]) -> list[str]:
+    """Return the groups to build for the names on a command line, the base group first."""
+    known = sorted({recipe.group for recipe in recipes.values()} - {""})
+    if unknown := [name for name in names if name not in (*known, "all")]:
+        raise BuildError(f"unknown group {unknown[0]!r}: choose from {', '.join(known)}, all")
+    return list(dict.fromkeys([BASE_GROUP, *(known if "all" in names else names)]))
 
 
-async def interpreter() -> Path:
-    """Return the path of the interpreter that the modules are linked to."""
-    engine = Engine()
-    other = engine.with_memories(ImageMemories())
-    compiler = Compiler(other, open_cache(None))
-    linkage = ComponentLinkage(other, engine)
-    try:
-        return await runner.files(compiler, linkage)
-    finally:
-        await compiler.close()
+def dependency_index(wheels: Sequence[Path], available: Sequence[Path]) -> dict[str, list[str]]:
+    """Return the dependencies of each wheel whose requirements the available wheels satisfy."""
+    from pip._vendor.packaging.requirements import Requirement
+
+    versions: dict[str, str] = {}
+    for path in available:
+        name, release = path.name.split("-")[:2]
+        if versions.setdefault(normalized(name), release) != release:
+            raise BuildError(f"the recipes ship two versions of {name}: keep one")
+    index = {}
+    for path in wheels:
+        with zipfile.ZipFile(path) as wheel:
+            name = min((each for each in wheel.namelist() if each.endswith(".dist-info/METADATA")), key=len)
+            lines = email.message_from_bytes(wheel.read(name)).get_all("Requires-Dist", [])
+        needed = [
+            each
+            for each in map(Requirement, lines)
+            if each.marker is None or each.marker.evaluate({**ENVIRONMENT, "extra": ""})
+        ]
+        missing = [
+            str(each)
+            for each in needed
+            if each.extras
+            or normalized(each.name) not in versions
+            or not each.specifier.contains(versions[normalized(each.name)], prereleases=True)
+        ]
+        if missing:
+            say(f"warning: no recipe has {', '.join(missing)}, so using {path.name} will need the index")
+        else:
+            index[path.name] = sorted({normalized(each.name) for each in needed})
+    return index
 
 
-def write_wheel(folder: Path, files: dict[str, bytes]) -> Path:
-    """Pack files into a wheel, and return its path."""
+def write_wheel(
+    folder: Path, files: Mapping[str, bytes], name: str = "wetware-data", requires: Sequence[str] = ()
+) -> Path:
+    """Write one distribution, which is tied to this version of wetware. Return its path."""
     release = version("wetware")
+    fields = [
+        *("Metadata-Version: 2.1", f"Name: {name}", f"Version: {release}"),
+        "Summary: Python packages for the wetware sandbox, compiled to WebAssembly",
+        "License: Apache-2.0; each wheel in wetware_data/wheels contains its own licences",
+        *(f"Requires-Dist: {each}=={release}" for each in ("wetware", *requires)),
+    ]
+    info = {"METADATA": "".join(f"{field}\n" for field in fields).encode()}
+    info |= {f"licenses/{each}": (NATIVE.parent / each).read_bytes() for each in ("LICENSE", "NOTICE")}
     tag = f"py3-none-manylinux_2_17_{platform.machine()}"
-    info = f"{NAME}-{release}.dist-info"
-    files |= {
-        f"{NAME}/__init__.py": b'"""numpy, pandas, pydantic and regex for programs of wetware."""\n',
-        f"{info}/METADATA": f"Metadata-Version: 2.1\nName: wetware-data\nVersion: {release}\n".encode(),
-        f"{info}/WHEEL": f"Wheel-Version: 1.0\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
-    }
-    files[f"{info}/RECORD"] = "".join(f"{name},,\n" for name in [*files, f"{info}/RECORD"]).encode()
-    path = folder / f"{NAME}-{release}-{tag}.whl"
-    with zipfile.ZipFile(path, "w") as wheel:
-        for name, content in files.items():
-            wheel.writestr(zipfile.ZipInfo(name, EPOCH), content, zipfile.ZIP_DEFLATED)
-    return path
+    return wheel_file.write_wheel(folder, wheel_file.file_stem(name, release), tag, files, info)
 
 
-def main() -> None:
-    """Build the package."""
-    folder = Path(sys.argv[1] if len(sys.argv) > 1 else HERE.parent / "dist").resolve()
-    wheels = gather_wheels(folder / "data")
-    base = asyncio.run(interpreter())
-    libraries = {
-        name: content for path in wheels for name, content in libraries_in(read_wheel(path).files).items()
-    }
-    files = {f"{NAME}/{WHEELS}/{path.name}": path.read_bytes() for path in wheels}
-    pins = ("==".join(path.name.split("-")[:2]) for path in wheels)
-    files[f"{NAME}/{CONSTRAINTS}"] = "".join(f"{pin}\n" for pin in pins).encode()
-    say(f"compiling {len(libraries)} native modules, which takes four minutes of a processor")
-    with tempfile.TemporaryDirectory(prefix="ww-data-") as name:
-        scratch = Path(name)
-        units = write_linked(
-            scratch / "all.wasm", base, {f"/{name}": libraries[name] for name in sorted(libraries)}
-        )
-        largest = max(units.modules.values(), key=len)  # the interpreter itself, which wetware already ships
-        modules = [module for module in units.modules.values() if module is not largest]
-        (scratch / CODE).mkdir()
-        for path in compile_into(scratch / CODE, [], modules):
-            files[f"{NAME}/{CODE}/{path.name}"] = path.read_bytes()
-    wheel = write_wheel(folder, files)
-    say(f"{wheel}: {wheel.stat().st_size >> 20} MB, {sum(map(len, files.values())) >> 20} MB installed")
+def write_group(
+    folder: Path, group: str, files: Mapping[str, bytes], max_bytes: int = MAX_WHEEL_BYTES
+) -> list[Path]:
+    """Write `wetware-GROUP`. Files that do not fit go to `wetware-GROUP-2` and so on, which it requires."""
+    name, base = f"wetware-{group}", [] if group == BASE_GROUP else [f"wetware-{BASE_GROUP}"]
+    for pattern in (f"wetware_{group}-*.whl", f"wetware_{group}_*.whl"):
+        for old in folder.glob(pattern):
+            old.unlink()
+    whole = write_wheel(folder, files, name, base)
+    if whole.stat().st_size <= max_bytes:
+        return [whole]
+    with zipfile.ZipFile(whole) as wheel:
+        sizes = {entry.filename: entry.compress_size + ENTRY_BYTES for entry in wheel.infolist()}
+    capacity = max_bytes - sum(size for path, size in sizes.items() if path not in files)
+    parts: list[dict[str, bytes]] = []
+    free = 0
+    for path in sorted(files):
+        if sizes[path] > capacity:
+            whole.unlink()
+            raise BuildError(f"{path} alone exceeds the {max_bytes} bytes that a released wheel may have")
+        if sizes[path] > free:
+            parts.append({})
+            free = capacity
+        parts[-1][path] = files[path]
+        free -= sizes[path]
+    others = {f"{name}-{number}": part for number, part in enumerate(parts[1:], 2)}
+    first = write_wheel(folder, parts[0], name, [*base, *others])
+    return [first, *(write_wheel(folder, part, other) for other, part in others.items())]
+
+
+def main(arguments: list[str]) -> None:
+    """Build the groups that the command line names."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("groups", nargs="*", metavar="GROUP", help=f"or `all`; {BASE_GROUP} is always built")
+    parser.add_argument("--output", type=Path, default=NATIVE.parent / "dist", help="default: dist/")
+    parser.add_argument("--portable", action="store_true", help="compile for other CPUs too, for a release")
+    parser.add_argument("--skip-build", action="store_true", help="pack the guest wheels that already exist")
+    parser.add_argument("-j", "--jobs", type=int, help="parallel compiler processes; default: one per CPU")
+    options = parser.parse_args(arguments)
+    recipes, workspace = read_recipes(), Workspace.from_environment(options.jobs)
+    base_wheels: list[Path] = []
+    base_files: set[str] = set()
+    for group in chosen_groups(options.groups, recipes):
+        members = [recipe for recipe in recipes.values() if recipe.group == group]
+        steps = [] if options.skip_build else with_dependencies([each.name for each in members], recipes)
+        for number, recipe in enumerate(steps, 1):
+            say(f"group {group}, recipe {number} of {len(steps)}: {recipe.name}")
+            build(recipe, recipes, workspace)
+        wheels = sorted({path for each in members for path in wheels_of(each, workspace)} - set(base_wheels))
+        for path in [path for path in wheels if not path.exists()]:
+            say(f"warning: {path.name} has not been built, and is left out")
+            wheels.remove(path)
+        index = dependency_index(wheels, [*base_wheels, *wheels])
+        files = {f"{INDEX}/{group}.json": json.dumps(index, indent=1).encode()}
+        for path in wheels:
+            files[f"{WHEELS}/{path.name}"] = path.read_bytes()
+            files[f"{BYTECODE}/{path.stem}.code"] = bytecode_of(path, workspace)
+        code = asyncio.run(native_code_of(wheels, base_wheels, workspace, portable=options.portable))
+        files |= {f"{CODE}/{name}": content for name, content in code.items()}
+        # If two distributions had the same file, uninstalling one would break the other.
+        files = {f"{NAME}/{name}": content for name, content in files.items() if name not in base_files}
+        say(f"packing group {group}: {sum(map(len, files.values())) / 1e6:.0f} MB when installed")
+        for path in write_group(options.output, group, files):
+            say(f"{path}: {path.stat().st_size / 1e6:.0f} MB")
+        if group == BASE_GROUP:
+            base_wheels, base_files = wheels, {name.partition("/")[2] for name in files}
 
 
 if __name__ == "__main__":
-    main()
+    with exit_on_failure(WetwareError):
+        main(sys.argv[1:])

@@ -1,6 +1,7 @@
 # On a tag such as v0.2.0: checks the tag, runs all tests, builds the distributions and publishes them on PyPI.
-# Each project has its own trusted publisher and environment (`pypi` for wetware, `pypi-data` for wetware-data),
-# because PyPI allows one pending publisher per repository, workflow and environment. No token is stored.
+# Each project has its own trusted publisher and environment: `pypi` for wetware, and `pypi-NAME` for each
+# wetware-NAME of the extras. PyPI allows one pending publisher per repository, workflow and environment. No token
+# is stored.
 name: release
 
 on:
@@ -64,20 +65,32 @@ jobs:
           name: wetware-wheels-${{ matrix.runner }}
           path: wheelhouse/*.whl
 
-  data: # the package wetware-data: numpy, pandas, pydantic and regex for guests
+  data: # the distributions behind the extras, which contain packages for guests
     needs: version
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
+    container: python:3.14-trixie # Debian, whose apt names the mirror for source packages
+    outputs:
+      projects: ${{ steps.projects.outputs.names }}
     steps:
       - uses: actions/checkout@v4
-      - run: python3 make.py data
-      - run: .venv/bin/python -c "import wetware; assert wetware.run('import pandas; len(pandas.Series([1]))', packages=['pandas']).value == 1"
+      - name: Install the programs that recipes need
+        run: |
+          apt-get update
+          apt-get install --yes $(PYTHONPATH=native python3 -c 'from builder.recipe import read_recipes
+          print(*{name for recipe in read_recipes().values() for name in recipe.programs})')
+      - run: python3 make.py data all -- --portable
+      - run: .venv/bin/pytest --slow tests/native/test_installed_extras.py
+      - id: projects # a large group is split, so the names are only known now
+        run: |
+          python3 -c 'import glob, json
+          print("names=" + json.dumps(sorted(path.split("_", 1)[1].split("-")[0].replace("_", "-") for path in glob.glob("dist/wetware_*.whl"))))' >> "$GITHUB_OUTPUT"
       - uses: actions/upload-artifact@v4
         with:
           name: data-${{ matrix.runner }}
-          path: dist/wetware_data-*.whl
+          path: dist/wetware_*.whl
 
   archive:
     needs: version
@@ -93,20 +106,36 @@ jobs:
   publish:
     needs: [tests, nightly, wheels, data, archive]
     if: github.event_name == 'push'
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - { environment: pypi, artifacts: wetware-* }
-          - { environment: pypi-data, artifacts: data-* }
     runs-on: ubuntu-24.04
-    environment: ${{ matrix.environment }}
+    environment: pypi
     permissions:
       id-token: write
     steps:
       - uses: actions/download-artifact@v4
         with:
-          pattern: ${{ matrix.artifacts }}
+          pattern: wetware-*
           path: dist
           merge-multiple: true
+      - uses: pypa/gh-action-pypi-publish@release/v1
+
+  publish-data:
+    needs: [tests, nightly, wheels, data, archive]
+    if: github.event_name == 'push'
+    strategy:
+      fail-fast: false
+      matrix:
+        project: ${{ fromJSON(needs.data.outputs.projects) }}
+    runs-on: ubuntu-24.04
+    environment: pypi-${{ matrix.project }}
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: data-*
+          path: all
+          merge-multiple: true
+      - run: mkdir dist && mv all/wetware_"${PROJECT//-/_}"-*.whl dist/
+        env:
+          PROJECT: ${{ matrix.project }}
       - uses: pypa/gh-action-pypi-publish@release/v1

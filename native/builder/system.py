@@ -147,11 +147,11 @@ def fingerprint(*parts: object) -> str:
 
 
 @contextlib.contextmanager
-def exit_on_failure() -> Iterator[None]:
+def exit_on_failure(*expected: type[Exception]) -> Iterator[None]:
     """Turn a failed or interrupted build into a message and an exit code."""
     try:
         yield
-    except (BuildError, OSError) as error:
+    except (BuildError, OSError, *expected) as error:
         sys.exit(f"error: {error}")
     except KeyboardInterrupt:
         print("interrupted; run the same command again to resume", file=sys.stderr)

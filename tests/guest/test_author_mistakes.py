@@ -214,7 +214,8 @@ def test_snippet_hints_name_arguments_instead_of_cli_options():
     for source, way in {
         "import openpyxl": 'packages=["openpyxl"]',
         "import bs4": 'packages=["beautifulsoup4"]',
-        "import lxml": "lxml has native code",
+        "import polars": "polars has native code",
+        "import xarray": "xarray needs pandas, which comes with wetware[data]",
         "import urllib.request as r; r.urlopen('http://127.0.0.1:9')": 'http="HOST"',
         "import subprocess; subprocess.run(['ls'])": "capabilities=",
         "open('notes.txt')": 'files={"notes.txt": content}',

@@ -63,8 +63,9 @@ def test_table_lists_every_package():
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(("package", "says"), listed())
 async def test_package_behaves_as_documented(node, package, says):
-    if "wetware-data" in says and data_package.folder() is None:
-        pytest.skip("wetware-data is not installed: python3 make.py data")
+    installed = {path.stem for place in data_package.folders(data_package.INDEX) for path in place.iterdir()}
+    for extra in set(re.findall(r"wetware\[(\w+)\]", says)) - installed:
+        pytest.skip(f"wetware[{extra}] is not installed: python3 make.py data {extra}")
     limits = Limits(memory="1GiB", deadline="1h")
     if package not in WORK:
         with pytest.raises(LocalError):

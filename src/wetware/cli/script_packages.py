@@ -24,7 +24,9 @@ def with_packages(program: Path | bytes, name: str) -> Path | bytes:
     if isinstance(program, Path) and program.suffix != ".py":  # the common case needs no imports
         return program
     source = _source(program)
-    if b"///" not in source or b"script" not in source:
+    from wetware.wasm.python.compression import is_mentioned
+
+    if (b"///" not in source or b"script" not in source) and not is_mentioned(source.decode("latin-1")):
         return program
     from wetware.cli.command_error import CommandError
     from wetware.cli.exit_codes import ExitCode

@@ -5,10 +5,11 @@ Invariants:
 1. Requirements come from the caller, never from the snippet. They are resolved like those of `ww build`, from
    wheels, and none of their code runs on the host.
 2. The same list gives the same program until the cache is cleared, even if the index has a newer version.
-   Changing a wheel in one of the caller's directories triggers a rebuild.
+   Changing a wheel in one of the caller's directories, or installing an extra, triggers a rebuild.
 3. Modules to preload are listed in the program (`wasm/python/preloading.py`).
 4. Compiling the modules of a large package can exceed a run's time limit. So a separate run without
-   capabilities imports, and thereby compiles, them before the first real run.
+   capabilities imports, and thereby compiles, them before the first real run. The extras' modules are
+   already compiled.
 """
 
 from __future__ import annotations
@@ -22,12 +23,15 @@ from typing import TYPE_CHECKING, Any, Final
 from blake3 import blake3
 
 from wetware.base.locks import one_at_a_time
+from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
 from wetware.base.text import decoded
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import LocalError
 from wetware.wasm.limits import Limits
+from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import MAIN, BundleError, pack, unbundle
+from wetware.wasm.python.compression import is_mentioned, with_compression
 from wetware.wasm.python.declared import is_index_requirement, script_requirements
 from wetware.wasm.python.preloading import IMPORTS, imports_file
 from wetware.wasm.python.program import RUN_SNIPPETS
@@ -87,7 +91,8 @@ async def program_with(
     if known is not None and known.is_file():
         return known
     path, made = await asyncio.to_thread(_get_or_build, requirements, links, modules)
-    if made and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
+    uncompiled = made and (bool(links) or data_package.resolve(requirements) is None)
+    if uncompiled and node is not None and not modules and path.stat().st_size >= PRECOMPILE_THRESHOLD_BYTES:
         await compile_modules(node, given)
     if not links:
         if len(_program_paths) >= _MAX_CACHED_PATHS:
@@ -117,6 +122,8 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
                 f"its script metadata names {requirement[:80]!r}, which is not a package from an index: "
                 "use `ww build` for wheels from other sources"
             )
+    if is_mentioned(source.decode("latin-1")):
+        requirements = tuple(with_compression(requirements))
     if not requirements:
         return None
     path, _ = _get_or_build(sorted(set(requirements)), [], b"", say)
@@ -141,7 +148,10 @@ def _get_or_build(
     say: Callable[[str], object] = lambda _line: None,
 ) -> tuple[Path, bool]:
     """Return the program's path in the cache, and whether this call built it."""
-    wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in _wheels(links)]
+    # Without the extras in the key, a list that was cached before their installation would not use them.
+    extras = data_package.folders(data_package.WHEELS) if requirements else []
+    found = _wheels([*links, *extras])
+    wheels = [(str(wheel), wheel.stat().st_size, wheel.stat().st_mtime_ns) for wheel in found]
     made_of = [PYTHON, RUN_SNIPPETS.decode(), requirements, wheels, *([imports.decode()] if imports else [])]
     key = blake3(json.dumps(made_of).encode()).hexdigest()
     path = private_directory(cache_root() / "packages") / f"{key}.pyz"
@@ -164,7 +174,9 @@ def _build(requirements: list[str], links: list[Path], imports: bytes, say: Call
     if not requirements and not links:
         return pack({MAIN: RUN_SNIPPETS, **more})
     # If only directories are given, install all wheels in them.
-    named = requirements or sorted({wheel.name.partition("-")[0] for wheel in _wheels(links)})
+    named = requirements
+    if set(named) <= {COMPRESSION}:
+        named = [*sorted({wheel.name.partition("-")[0] for wheel in _wheels(links)}), *named]
     if not named:
         raise LocalError(f"there are no wheels in {', '.join(map(str, links))}")
     with tempfile.TemporaryDirectory(prefix="ww-packages-") as scratch:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 from functools import lru_cache
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypedDict, Unpack
 
 from wetware.base import snippet_request
@@ -37,6 +38,7 @@ from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
 from wetware.spawn.host_objects import as_capability
 from wetware.wasm.limits import Limits
+from wetware.wasm.python.compression import is_mentioned, with_compression
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -198,6 +200,7 @@ async def _start_snippet(
         allowed = replace(allowed, output=ceiling)
     stdin = as_bytes(options.pop("stdin", b""))
     token = new_token()
+    _add_compression(source, options)
     if any(map(options.get, _REQUEST_ARGUMENTS)):
         content = request({**initial_request(token, options), "source": source})
     else:
@@ -212,6 +215,15 @@ async def _start_snippet(
         program, stdin=content, stdout="pipe", stderr="pipe", **options
     )
     return Running(process, token, output, on_output)
+
+
+def _add_compression(source: str, options: dict[str, Any]) -> None:
+    """Add the modules behind `bz2` and `lzma` to the packages, if the snippet seems to need them."""
+    packages, files = options.get("packages") or (), options.get("files")
+    names = " ".join(map(str, files)) if isinstance(files, dict) else ""
+    # A single string or path is an error, which `program_with` reports.
+    if (is_mentioned(source) or is_mentioned(names)) and not isinstance(packages, str | PurePath):
+        options["packages"] = with_compression(packages)
 
 
 def _spawn_method(node: Spawner, on_output: Callable[[str], object] | None) -> Any:

@@ -20,6 +20,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from types import TracebackType
 
+from wetware.base.package_extras import EXTRAS
 from wetware.errors import LocalError
 
 __all__ = ["AWAIT_HINT", "address", "hint"]
@@ -186,19 +187,21 @@ _PACKAGES = {
 }
 """The distribution names of modules whose import name differs."""
 _NATIVE_PACKAGES = {
-    *("cryptography", "duckdb", "grpc", "lxml", "matplotlib", "numba", "opencv-python", "orjson"),
-    *("pillow", "polars", "psycopg2", "pyarrow", "regex", "scikit-image", "scikit-learn", "scipy"),
-    *("shapely", "tensorflow", "torch"),
-}
-"""Popular packages that are useless without their native code."""
+    *("cryptography", "duckdb", "gensim", "grpc", "lxml", "numba", "opencv-python", "orjson", "polars"),
+    *("psycopg2", "pyarrow", "scikit-image", "scikit-learn", "scipy", "shapely", "statsmodels"),
+    *("tensorflow", "torch", "wordcloud"),
+} - EXTRAS.keys()
+"""Popular packages that are useless without their native code, and that no extra provides."""
 _NEEDS_NATIVE = {
-    **dict.fromkeys(("bokeh", "imageio", "python-pptx", "wordcloud"), "pillow"),
-    **dict.fromkeys(("gensim", "librosa", "statsmodels"), "scipy"),
+    **dict.fromkeys(("bokeh", "imageio"), "pillow"),
+    **dict.fromkeys(("nltk", "textblob"), "regex"),
+    **dict.fromkeys(("python-docx", "python-pptx"), "lxml"),
     "geopandas": "shapely",
-    "python-docx": "lxml",
+    "librosa": "numba",
     "seaborn": "matplotlib",
+    "xarray": "pandas",
 }
-"""Packages that cannot be installed without one of `_NATIVE_PACKAGES`."""
+"""Packages that cannot be installed without one of `_NATIVE_PACKAGES` or `EXTRAS`."""
 _REMOVED_STDLIB_MODULES = {
     *("aifc", "asynchat", "asyncore", "audioop", "cgi", "cgitb", "chunk", "crypt", "distutils", "imghdr"),
     *("imp", "lib2to3", "mailcap", "msilib", "nis", "nntplib", "ossaudiodev", "pipes", "smtpd", "sndhdr"),
@@ -290,7 +293,21 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
         return f"{top} is not available in a guest: it needs an operating system or native code"
     if top in _REMOVED_STDLIB_MODULES:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
-    return _missing_package(top, _PACKAGES.get(top, top), files)
+    return _with_extra(top, _PACKAGES.get(top, top), files)
+
+
+def _with_extra(module: str, package: str, files: Collection[str]) -> str:
+    """Say how to get a package, and name the extra that provides it or its native dependency."""
+    needed = _NEEDS_NATIVE.get(package, package)
+    advice = _missing_package(module, package, files)
+    if needed not in EXTRAS:
+        return advice
+    if _audience(files) == "snippet":
+        advice = f'pass packages=["{package}"]'
+    subject = package if needed == package else f"{package} needs {needed}, which"
+    return (
+        f"{subject} comes with wetware[{EXTRAS[needed]}]: if the host lacks that, install it; then {advice}"
+    )
 
 
 def _missing_package(module: str, package: str, files: Collection[str]) -> str:
@@ -333,13 +350,13 @@ def _missing_package(module: str, package: str, files: Collection[str]) -> str:
 
 
 # --- features that a sandbox lacks ---
-def _charts(error: BaseException, _files: Collection[str]) -> str | None:
+def _charts(error: BaseException, files: Collection[str]) -> str | None:
     of_pandas = isinstance(error, ImportError) and str(error).startswith(
         "matplotlib is required for plotting"
     )
     if not of_pandas:
         return None
-    return 'a guest has no matplotlib: with the package plotly, `.plot(backend="plotly")` draws the chart'
+    return _with_extra("matplotlib", "matplotlib", files)
 
 
 def _network(error: BaseException, files: Collection[str]) -> str | None:

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from wetware.wasm.python.bundle import collect, pack
+from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.wasm.python import data_package
+from wetware.wasm.python.bundle import BundleError, collect, pack
+from wetware.wasm.python.compression import is_mentioned
 from wetware.wasm.python.declared import declared
-from wetware.wasm.python.fetch import fetch
-from wetware.wasm.python.wheels import Wheel, merge, read_wheel
+from wetware.wasm.python.fetch import fetch, how_to_install
+from wetware.wasm.python.wheels import Wheel, is_library, merge, normalized, read_wheel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -63,12 +66,29 @@ def build(
     for line in needed.ignored:
         say(line)
     places = [*sorted({wheel.parent for wheel in needed.wheels}), *links]
+    requirements = tuple(each for each in needed.requirements if data_package.name_of(each) != COMPRESSION)
+    required = requirements != needed.requirements
+    if required:  # it is added below, even if `links` replace the index and the extras
+        needed = replace(needed, requirements=requirements, source=needed.source if requirements else None)
     if needed.source is None:
         wheels = [read_wheel(wheel) for wheel in needed.wheels]
     else:
         with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
             fetched = fetch(needed, Path(scratch), links=places, say=say, index_only=index_only)
             wheels = [read_wheel(wheel) for wheel in fetched]
+    compression = data_package.wheels().get(COMPRESSION)
+    if compression is None and required:
+        raise BundleError(f"{COMPRESSION} is not installed; {how_to_install([EXTRAS[COMPRESSION]])}")
+    wanted = required or (compression is not None and not places and _may_need_compression(program, wheels))
+    if wanted and compression is not None and COMPRESSION not in {normalized(each.name) for each in wheels}:
+        wheels.append(read_wheel(compression))
     wheels.sort(key=lambda wheel: wheel.name.lower())
     files = merge(program, wheels) | dict(more or {})
     return Built(pack(files), len(files), wheels)
+
+
+def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel]) -> bool:
+    """Apply the first two rules of `compression.py`."""
+    sources = (content.decode("latin-1") for name, content in program.items() if name.endswith(".py"))
+    native = any(is_library(name, content) for wheel in wheels for name, content in wheel.files.items())
+    return native or any(map(is_mentioned, (*program, *sources)))

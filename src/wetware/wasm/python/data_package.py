@@ -1,30 +1,119 @@
-"""Locates the optional package `wetware-data`: numpy, pandas, pydantic and regex, precompiled for guests.
+"""Locates the guest packages that wetware's extras install, such as `wetware[data]`.
 
-`python3 make.py data` builds it. With it, these packages need no compilation on first use. It also provides
-pandas, for which the index has no suitable wheel.
+Their distributions share the namespace package `wetware_data`; `native/data_package.py` builds them.
+
+    wheels/          the guest wheels
+    index/*.json     each wheel's dependencies, so that common requirements are resolved without pip
+    code/            native code, named by the CID of its WebAssembly source
+    bytecode/        compiled Python modules (`module_code.py`)
+
+The code is trusted, like wetware's own files.
 """
 
 from __future__ import annotations
 
+import json
+import re
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-__all__ = ["CODE", "CONSTRAINTS", "NAME", "PACKAGES", "WHEELS", "folder"]
+from wetware.wasm.python.wheels import WASI, normalized
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+__all__ = [
+    "BYTECODE",
+    "CODE",
+    "INDEX",
+    "NAME",
+    "WHEELS",
+    "folder",
+    "folders",
+    "is_native_wheel",
+    "name_of",
+    "resolve",
+    "wheels",
+]
 
 NAME: Final = "wetware_data"
-"""The module by which the package is located."""
 WHEELS: Final = "wheels"
+INDEX: Final = "index"
 CODE: Final = "code"
-"""The folder of native code. Each file is named by the CID of its WebAssembly source."""
-CONSTRAINTS: Final = "versions.txt"
-"""The versions of the wheels, in pip's syntax."""
+BYTECODE: Final = "bytecode"
+
+_SIMPLE_REQUIREMENT: Final = re.compile(r"\s*([\w.-]+)\s*(?:>=\s*(\d+(?:\.\d+)*)\s*)?", re.ASCII)
 
 
-PACKAGES: Final = frozenset({"numpy", "pandas", "pydantic-core", "regex"})
+def folders(kind: str) -> list[Path]:
+    """Return the installed folders of one kind, such as `WHEELS`. Extras can be in different locations."""
+    found = find_spec(NAME)
+    roots = () if found is None else found.submodule_search_locations or ()
+    return [path for root in roots if (path := Path(root, kind)).is_dir()]
 
 
 def folder() -> Path | None:
-    """Return the folder of the installed package, or None if it is not installed."""
-    found = find_spec(NAME)
-    return None if found is None or found.origin is None else Path(found.origin).parent
+    """Return a folder of the installed package, or None if no extra is installed."""
+    return next((place.parent for place in folders(WHEELS)), None)
+
+
+def name_of(requirement: str) -> str:
+    """Return the normalized name of the package that a requirement asks for."""
+    return normalized(re.split(r"[^A-Za-z0-9._-]", requirement.strip(), maxsplit=1)[0])
+
+
+def wheels() -> dict[str, Path]:
+    """Return the installed guest wheels, by normalized package name."""
+    paths = [path for place in reversed(folders(WHEELS)) for path in sorted(place.glob("*.whl"))]
+    return {normalized(path.name.partition("-")[0]): path for path in paths}
+
+
+def is_native_wheel(path: Path) -> bool:
+    """Return whether a wheel's file name says that it has native modules for guests."""
+    return path.stem.endswith(WASI)
+
+
+def resolve(requirements: Iterable[str]) -> list[Path] | None:
+    """Return the installed wheels that satisfy requirements, with their dependencies.
+
+    Returns None if pip must decide: a package is not installed, or a requirement is more than a name with an
+    optional `>=`.
+    """
+    installed, dependencies = wheels(), _dependencies()
+    chosen: dict[str, Path] = {}
+    pending = list(requirements)
+    while pending:
+        simple = _SIMPLE_REQUIREMENT.fullmatch(pending.pop())
+        path = None if simple is None else installed.get(normalized(simple[1]))
+        if simple is None or path is None or path.name not in dependencies:
+            return None
+        if simple[2] and not _is_at_least(path.name.split("-")[1], simple[2]):
+            return None
+        if path.name not in chosen:
+            chosen[path.name] = path
+            pending += dependencies[path.name]
+    return sorted(chosen.values()) or None
+
+
+def _dependencies() -> dict[str, list[str]]:
+    """Return the names of each wheel's dependencies, by file name, if the extras have all of them."""
+    found: dict[str, list[str]] = {}
+    for place in folders(INDEX):
+        for path in place.glob("*.json"):
+            try:
+                found |= json.loads(path.read_bytes())
+            except (OSError, ValueError):  # pip can still resolve its wheels
+                continue
+    return found
+
+
+def _is_at_least(version: str, minimum: str) -> bool:
+    """Return whether a version is certainly not lower than a release number."""
+    release = re.match(r"[\d.]*\d", version)
+    if release is None:
+        return False
+    have, wanted = (list(map(int, each.split("."))) for each in (release[0], minimum))
+    have, wanted = have + [0] * (len(wanted) - len(have)), wanted + [0] * (len(have) - len(wanted))
+    # A suffix may mark a pre-release, which comes before its release.
+    return have > wanted or (have == wanted and release[0] == version)

@@ -7,7 +7,8 @@ Invariants:
    (`guest_pip.py`). No fetched code is run, here or by pip.
 2. pip verifies each file against the index's hash, and against hashes in a requirements file.
 3. If directories of wheels are given, no package comes from an index.
-4. The wheels go into the caller's directory; all other files are temporary.
+4. Downloads go into the caller's directory; all other files are temporary. If the installed extras have all
+   the packages, their wheels are used in place, and pip is not run (`data_package.py`).
 5. The user is warned about packages for which an older version was chosen (`pip_output.py`).
 """
 
@@ -25,6 +26,8 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from wetware.base.installing import install_command
+from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.base.process_group import process_group
 from wetware.errors import BrokenError
 from wetware.wasm.python import data_package, guest_pip
@@ -44,7 +47,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.python.declared import Declared
 
-__all__ = ["MissingPipError", "fetch"]
+__all__ = ["MissingPipError", "fetch", "how_to_install"]
 
 _TARGET: Final = [
     *("--python-version", PYTHON, "--implementation", "cp"),
@@ -88,16 +91,22 @@ def fetch(
         BundleError: pip cannot provide the packages; the message says why.
         BrokenError: The index is unreachable.
     """
-    data = None if links else data_package.folder()
-    if data is not None:
+    # A package of that name in the index would not be ours.
+    options = [f"{guest_pip.LOCAL}{COMPRESSION}", *[guest_pip.INDEX_ONLY] * index_only]
+    installed = {} if links else data_package.wheels()
+    if installed:
+        if (resolved := data_package.resolve(needed.requirements)) is not None:
+            return resolved
+        options += _find_links_arguments(data_package.folders(data_package.WHEELS))
+    native = {name: path for name, path in installed.items() if data_package.is_native_wheel(path)}
+    if native:
         said: list[str] = []
-        given = [
-            "--constraint",
-            str(data / data_package.CONSTRAINTS),
-            *_find_links_arguments([data / data_package.WHEELS]),
-        ]
         try:
-            found = _fetch(needed, into, links, said.append, [*given, *[guest_pip.INDEX_ONLY] * index_only])
+            with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".txt") as pins:
+                pins.writelines(f"{name}=={path.name.split('-')[1]}\n" for name, path in native.items())
+                pins.flush()
+                local = ["--constraint", pins.name, f"{guest_pip.LOCAL}{','.join(native)}"]
+                found = _fetch(needed, into, links, said.append, [*options, *local])
         except BundleError:  # the program needs versions other than the precompiled ones
             for path in into.glob("*.whl"):
                 path.unlink()
@@ -105,8 +114,7 @@ def fetch(
             for line in said:
                 say(line)
             return found
-    more = [] if data is None else _find_links_arguments([data / data_package.WHEELS])
-    return _fetch(needed, into, links, say, [*more, *[guest_pip.INDEX_ONLY] * index_only])
+    return _fetch(needed, into, links, say, options)
 
 
 def _fetch(
@@ -182,7 +190,7 @@ def _make_pure(
     """Repack a package without its optional native code. Return True if a pure wheel now exists."""
     if not links:
         missing = _NOT_FOUND.search(said)
-        wanted = missing[1] if missing is not None and _name(missing[1]) == name else name
+        wanted = missing[1] if missing is not None and data_package.name_of(missing[1]) == name else name
         machine = into.parent / "machine"
         command = ["download", "--no-deps", "--dest", str(machine), "--only-binary", ":all:", wanted]
         for python in PYTHONS:  # an old release has no wheels for newer Pythons
@@ -243,10 +251,6 @@ def _pip(arguments: Sequence[str], folder: Path, output: PipOutput) -> tuple[int
         return pip.wait(), "".join(complaints)
 
 
-def _name(requirement: str) -> str:
-    return normalized(re.split(r"[^A-Za-z0-9._-]", requirement, maxsplit=1)[0])
-
-
 def _error_for_pip_failure(
     said: str, links: Sequence[Path], folder: Path, passed_over: Sequence[str]
 ) -> Exception:
@@ -265,7 +269,9 @@ def _error_for_pip_failure(
         text = " ".join(line.removeprefix("ERROR: ").strip() for line in lines)[:_MAX_MESSAGE_LENGTH]
         return BundleError(f"pip cannot resolve the program's requirements: {text or 'it gave no reason'}")
     wanted = missing[1]
-    name = _name(wanted)
+    name = data_package.name_of(wanted)
+    if name in EXTRAS and not links:  # no need to ask the index what it has
+        return NativeCodeError(f"{wanted} has native code: {_advice([name])}")
     native = _native_wheel(name, wanted, links, folder)
     if native is not None:
         return NativeCodeError(f"{wanted} has native code ({native}): {_advice([name])}")
@@ -283,11 +289,22 @@ def _error_for_pip_failure(
 
 def _advice(names: Sequence[str]) -> str:
     """Return advice about packages that exist only with native machine code."""
-    if set(names) <= data_package.PACKAGES and data_package.folder() is None:
-        return (
-            "install wetware-data, which has it for programs (python3 make.py data in a checkout of wetware)"
-        )
-    return WHY
+    if not set(names) <= EXTRAS.keys():
+        return WHY
+    installed = data_package.wheels()
+    if extras := sorted({EXTRAS[name] for name in names if name not in installed}):
+        return how_to_install(extras)
+    versions = ", ".join(" ".join(installed[name].name.split("-")[:2]) for name in names)
+    return f"the sandbox has only {versions}: allow that version, and give no folder of wheels"
+
+
+def how_to_install(extras: Sequence[str]) -> str:
+    """Return advice on installing extras that provide guest packages."""
+    extra = f"wetware[{','.join(extras)}]"
+    return (
+        f"{extra} has it for the sandbox: {install_command(extra)} "
+        f"(in a checkout of wetware: python3 make.py data {' '.join(extras)})"
+    )
 
 
 def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -> str | None:

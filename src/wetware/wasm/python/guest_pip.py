@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib
+import re
 import runpy
 import sys
 from pathlib import Path
@@ -22,6 +23,8 @@ from typing import Any, Final
 
 INDEX_ONLY: Final = "--index-only"
 """The argument that rejects all requirements given as URLs, even wheels."""
+LOCAL: Final = "--local-projects="
+"""The prefix of an argument that lists packages which are not looked up in the index."""
 
 ENVIRONMENT: Final = {
     "implementation_name": "cpython",
@@ -42,7 +45,8 @@ ENVIRONMENT: Final = {
 def run() -> None:
     """Patch pip for guests, and run it with this program's arguments."""
     index_only = INDEX_ONLY in sys.argv
-    sys.argv = [word for word in sys.argv if word != INDEX_ONLY]
+    local = {name for word in sys.argv if word.startswith(LOCAL) for name in word[len(LOCAL) :].split(",")}
+    sys.argv = [word for word in sys.argv if word != INDEX_ONLY and not word.startswith(LOCAL)]
     with contextlib.suppress(ImportError):
         markers: Any = importlib.import_module("pip._vendor.packaging.markers")
         if hasattr(markers, "default_environment"):
@@ -50,6 +54,7 @@ def run() -> None:
     _refuse_sources(index_only=index_only)
     _read_files_as_saved()
     _allow_prereleases()
+    _skip_index_for(local)
     runpy.run_module("pip", run_name="__main__", alter_sys=True)
 
 
@@ -67,6 +72,20 @@ def _refuse_sources(*, index_only: bool) -> None:
         return prepare(self, wanted, *more, **named)
 
     preparer.prepare_linked_requirement = prepare_wheel
+
+
+def _skip_index_for(names: set[str]) -> None:
+    """Keep pip from reading these packages' index pages, which takes seconds for one like numpy."""
+    with contextlib.suppress(ImportError, AttributeError):  # another pip is only slower
+        scope: Any = importlib.import_module("pip._internal.models.search_scope").SearchScope
+        locations = scope.get_index_urls_locations
+
+        def unless_local(self: Any, project_name: str) -> Any:
+            return (
+                [] if re.sub(r"[-_.]+", "-", project_name).lower() in names else locations(self, project_name)
+            )
+
+        scope.get_index_urls_locations = unless_local
 
 
 def _read_files_as_saved() -> None:

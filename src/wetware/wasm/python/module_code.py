@@ -13,18 +13,24 @@ Invariants:
    reports the source's errors and warnings. Such a module is recorded as empty code.
 4. The work per program is bounded: in CPU time while a node keeps the program loaded, and in bytes
    permanently. The time is charged to the first process that receives the code.
+5. The extras (`data_package.py`) ship the code of their modules. It is found by the hash of the source, so it
+   serves every program that has the same file.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import mmap
-from functools import partial
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final, Protocol
+
+from blake3 import blake3
 
 from wetware.errors import LimitError, WetwareError
 from wetware.wasm.loading.compiled_cache import entry_key
+from wetware.wasm.python import data_package
 from wetware.wasm.streams.waker import Waker
 
 if TYPE_CHECKING:
@@ -35,7 +41,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.compiled_cache import CompiledCache
 
-__all__ = ["COMPILE", "CPU_SECONDS", "ModuleCode", "ModuleCompiler", "code_key"]
+__all__ = ["COMPILE", "CPU_SECONDS", "ModuleCode", "ModuleCompiler", "code_key", "encode_packaged"]
 
 COMPILE: Final = b"from wetware.guest.runner.module_compiler import main\nmain()\n"
 """The main module of a compiler process."""
@@ -130,6 +136,8 @@ class ModuleCode:
         if path not in self._files:
             return b""
         code = self._find(path)
+        if code is None:
+            code = _packaged_code(self._files[path])
         if code is None:
             if path in self._uncompiled_paths:
                 self._uncompiled_paths.discard(path)
@@ -273,3 +281,29 @@ def _entry(kept: _CacheEntry | None, made: Mapping[str, bytes]) -> bytes:
         at += len(code)
     head = json.dumps(index).encode()
     return b"".join([len(head).to_bytes(_INDEX_LENGTH_BYTES, "little"), head, *everything.values()])
+
+
+def encode_packaged(code: Mapping[bytes, bytes]) -> bytes:
+    """Encode a file for the folder `data_package.BYTECODE`, given the code of modules by their source."""
+    return _entry(None, {_source_key(source.decode("latin-1").encode()): code[source] for source in code})
+
+
+def _source_key(encoded: bytes) -> str:
+    return blake3(encoded).hexdigest()
+
+
+def _packaged_code(encoded: bytes) -> bytes | None:
+    """Return the code that an extra ships for a source in the engine's form, or None."""
+    entries = _packaged_entries()
+    key = _source_key(encoded) if entries else ""
+    return next((code for entry in entries if (code := entry.get(key)) is not None), None)
+
+
+@lru_cache(maxsize=1)
+def _packaged_entries() -> list[_CacheEntry]:
+    entries = []
+    for folder in data_package.folders(data_package.BYTECODE):
+        for path in folder.glob("*.code"):
+            with contextlib.suppress(OSError, ValueError):  # its modules are then compiled as usual
+                entries.append(_CacheEntry(path))
+    return entries

@@ -282,8 +282,7 @@ async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Pa
 
 def _packaged_code_path(code: Cid) -> Path | None:
     """Return the installed package's file with this native code, or None."""
-    data = data_package.folder()
-    places = [PACKAGED, *([] if data is None else [data / data_package.CODE])]
+    places = [PACKAGED, *data_package.folders(data_package.CODE)]
     return next((path for place in places if (path := place / f"{code}.cwasm").is_file()), None)
 
 

@@ -6,7 +6,10 @@ from io import UnsupportedOperation  # an OSError, like the error for corrupt da
 
 __all__ = ["BZ2Compressor", "BZ2Decompressor"]
 
-_UNSUPPORTED_MESSAGE = "a guest has no bzip2: use gzip or zlib, or do this outside of it"
+_UNSUPPORTED_MESSAGE = (
+    "a guest has no bzip2: use gzip or zlib, or install wetware[data] on the host and add the package "
+    "wetware-compression"
+)
 
 
 class BZ2Compressor:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-_UNSUPPORTED_MESSAGE = "a guest has no xz (LZMA): use gzip or zlib, or do this outside of it"
+_UNSUPPORTED_MESSAGE = (
+    "a guest has no xz (LZMA): use gzip or zlib, or install wetware[data] on the host and add the package "
+    "wetware-compression"
+)
 
 FORMAT_AUTO, FORMAT_XZ, FORMAT_ALONE, FORMAT_RAW = range(4)
 CHECK_NONE, CHECK_CRC32, CHECK_CRC64, CHECK_SHA256, CHECK_ID_MAX, CHECK_UNKNOWN = 0, 1, 4, 10, 15, 16

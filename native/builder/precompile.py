@@ -1,0 +1,112 @@
+"""Compiles guest wheels in advance: their native modules to machine code, and their Python to bytecode."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import wetware
+from builder.system import PROGRESS_INTERVAL_SECONDS, BuildError, fingerprint, say, write_if_changed
+from wetware.wasm import capi
+from wetware.wasm.component.linkage import ComponentLinkage
+from wetware.wasm.engine import PROCESSOR_FEATURES, Engine, configuration
+from wetware.wasm.image_memory import ImageMemories
+from wetware.wasm.loading.cid import Cid
+from wetware.wasm.loading.compiler import Compiler, open_cache
+from wetware.wasm.loading.module import read_module
+from wetware.wasm.loading.preparation import PREPARATION, UNROLLING_VERSION
+from wetware.wasm.python import runner
+from wetware.wasm.python.interpreter_files import read_parts, write_linked
+from wetware.wasm.python.module_code import encode_packaged
+from wetware.wasm.python.own_interpreter import libraries_in
+from wetware.wasm.python.packaged import compile_into
+from wetware.wasm.python.wheels import PYTHON, read_wheel
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from builder.workspace import Workspace
+
+COMPILE_SOURCES = """
+import pathlib, warnings
+from wetware.guest.runner.module_compiler import compiled
+warnings.simplefilter("error")
+for path in sorted(pathlib.Path("/work").glob("*.py")):
+    path.with_suffix(".pyc").write_bytes(compiled(path.read_bytes()))
+"""
+"""A snippet, since only the guest's Python version can produce the guest's bytecode."""
+
+
+def bytecode_of(wheel: Path, workspace: Workspace) -> bytes:
+    """Return the bytecode of a wheel's modules, in the format of `module_code.py`."""
+    sources = sorted({content for name, content in read_wheel(wheel).files.items() if name.endswith(".py")})
+    cached = workspace.root / ".bytecode" / fingerprint(sources, PYTHON, encode_packaged({b"": b"1"}))
+    if sources and not cached.exists():
+        say(f"compiling {len(sources)} Python modules of {wheel.name}")
+        with tempfile.TemporaryDirectory(prefix="ww-bytecode-") as scratch:
+            for number, source in enumerate(sources):
+                Path(scratch, f"{number}.py").write_bytes(source)
+            work = wetware.Dir(scratch, "/work", writable=True)
+            result = wetware.run(COMPILE_SOURCES, dirs=[work], limits={"memory": "1GiB", "deadline": "1h"})
+            if not result.ok:
+                raise BuildError(f"compiling the modules of {wheel.name} {result.reason}:\n{result.stderr}")
+            code = {source: Path(scratch, f"{n}.pyc").read_bytes() for n, source in enumerate(sources)}
+        write_if_changed(cached, encode_packaged(code))
+    return cached.read_bytes() if sources else encode_packaged({})
+
+
+async def native_code_of(
+    wheels: Sequence[Path], others: Sequence[Path], workspace: Workspace, *, portable: bool
+) -> dict[str, bytes]:
+    """Return the machine code of native modules and of the support libraries, by file name.
+
+    Args:
+        wheels: The wheels that contain the modules.
+        others: Wheels that are linked with them, in case they provide symbols.
+        workspace: Caches portable code.
+        portable: Whether to compile for nearly any CPU of this architecture. Otherwise the code is for this
+            machine, and is shared with runs through wetware's own cache.
+    """
+    libraries = {
+        f"/{name}": content
+        for path in (*wheels, *others)
+        for name, content in libraries_in(read_wheel(path).files).items()
+    }
+    engine = Engine()
+    with_images = engine.with_memories(ImageMemories())
+    compiler = Compiler(engine, open_cache(None)).of(with_images)
+    try:
+        base = await runner.files(compiler, ComponentLinkage(with_images, engine))
+        with tempfile.TemporaryDirectory(prefix="ww-linked-") as scratch:
+            say(f"linking {len(libraries)} native modules")
+            units = write_linked(Path(scratch, "all.wasm"), base, dict(sorted(libraries.items())))
+        parts = read_parts(base)
+        assert parts is not None  # `write_linked` has read them
+        # The interpreter's own modules come with wetware.
+        modules = {Cid.of(module): module for module in units.modules.values()}
+        modules = {cid: module for cid, module in modules.items() if cid not in parts.modules.values()}
+        code, shown = {}, time.monotonic()
+        for number, (cid, module) in enumerate(modules.items(), 1):
+            if portable:
+                code[f"{cid}.cwasm"] = _portable_code(cid, module, workspace)
+            else:
+                compiled = await compiler.compile(cid, module, read_module(module))
+                code[f"{cid}.cwasm"] = compiled.serialize()
+                compiled.close()
+            if time.monotonic() - shown > PROGRESS_INTERVAL_SECONDS:
+                shown = time.monotonic()
+                print(f"    compiling to machine code: {number}/{len(modules)}", flush=True)
+    finally:
+        await compiler.close()
+    return code
+
+
+def _portable_code(cid: Cid, module: bytes, workspace: Workspace) -> bytes:
+    settings = capi.VERSION, configuration(), PREPARATION, UNROLLING_VERSION, PROCESSOR_FEATURES
+    cached = workspace.root / ".code" / fingerprint(str(cid), *settings)
+    if not cached.exists():
+        with tempfile.TemporaryDirectory(prefix="ww-code-") as scratch:
+            write_if_changed(cached, compile_into(Path(scratch), [], [module])[0].read_bytes())
+    return cached.read_bytes()

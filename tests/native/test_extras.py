@@ -1,0 +1,159 @@
+"""The distributions behind the extras: how they are packed, and how wetware uses them."""
+
+import json
+import random
+import tomllib
+import zipfile
+from pathlib import Path
+
+import data_package as packing
+import pytest
+from builder.recipe import read_recipes
+from builder.system import BuildError
+from tiny_wheels import make_wheel
+
+from wetware.base.package_extras import COMPRESSION, EXTRAS
+from wetware.sandbox.packages import program_with, script_with_packages
+from wetware.wasm.python import data_package, fetch, module_code
+from wetware.wasm.python.build import build
+from wetware.wasm.python.bundle import BundleError, unbundle
+from wetware.wasm.python.compression import is_mentioned, with_compression
+
+NATIVE = "cp314-cp314-wasi_0_0_0_wasm32"
+MODULE = {"fast/_c.cpython-314-wasm32-wasi.so": b"\0asm"}
+
+
+@pytest.fixture
+def uninstalled(monkeypatch, tmp_path):
+    """Hide the real extras, and fail if pip runs."""
+    monkeypatch.setattr(data_package, "NAME", "wetware_data_of_a_test")
+    monkeypatch.setattr(fetch, "_pip", lambda *_: pytest.fail("pip was run"))
+    monkeypatch.setenv("WW_CACHE", str(tmp_path / "cache"))
+    module_code._packaged_entries.cache_clear()
+    yield
+    module_code._packaged_entries.cache_clear()
+
+
+@pytest.fixture
+def installed(uninstalled, monkeypatch, tmp_path):
+    """Install two groups in different locations, and return the first one's folder."""
+    first, second = (tmp_path / site / data_package.NAME for site in ("first", "second"))
+    wheels = [
+        make_wheel(first / "wheels", "fast", "2.0", files=MODULE, tag=NATIVE),
+        make_wheel(first / "wheels", "early", "3.0rc1", files={"early.py": ""}),
+        make_wheel(first / "wheels", "wetware_compression", files={"_bz2.py": ""}, tag=NATIVE),
+        make_wheel(first / "wheels", "lacking", files={}, requires=["fast>=3"]),
+    ]
+    needs = ["Fast>=1", 'other; sys_platform == "linux"', 'more; extra == "all"']
+    top = [make_wheel(second / "wheels", "top", files={"top.py": ""}, requires=needs)]
+    for root, own in ((first, wheels), (second, top)):
+        (root / "index").mkdir()
+        (root / "index/group.json").write_text(json.dumps(packing.dependency_index(own, wheels + top)))
+        monkeypatch.syspath_prepend(root.parent)
+    return first
+
+
+def program(folder, requirements, source=""):
+    path = folder / "app.py"
+    path.write_text(f"# /// script\n# dependencies = {json.dumps(requirements)}\n# ///\n{source}")
+    return [wheel.name for wheel in build(path).wheels]
+
+
+def test_hints_and_extras_agree_with_the_recipes():
+    recipes = [each for each in read_recipes().values() if each.group]
+    compiled = {each.name: each.group for each in recipes if each.kind != "wheel"}
+    compiled.pop("numpy", None)  # the index has one too
+    assert {name: EXTRAS.get(name) for name in compiled} == compiled
+    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())["project"]
+    for group in {each.group for each in recipes}:
+        assert project["optional-dependencies"][group] == [f"wetware-{group}"]
+
+
+def test_the_base_group_is_always_built_and_unknown_groups_are_rejected():
+    recipes = read_recipes()
+    assert packing.chosen_groups([], recipes) == ["data"]
+    assert set(packing.chosen_groups(["all"], recipes)) == {each.group for each in recipes.values()} - {""}
+    with pytest.raises(BuildError, match="unknown group 'plot': choose from data"):
+        packing.chosen_groups(["plot"], recipes)
+
+
+def test_a_large_group_is_split_into_wheels_below_the_limit(tmp_path):
+    files = {f"wetware_data/code/{number}": random.Random(number).randbytes(40_000) for number in range(5)}
+    paths = packing.write_group(tmp_path, "science", files, max_bytes=110_000)
+    assert [path.name.split("-")[0] for path in paths] == [
+        f"wetware_science{end}" for end in ("", "_2", "_3")
+    ]
+    assert max(path.stat().st_size for path in paths) <= 110_000
+    found = {}
+    for path in paths:
+        with zipfile.ZipFile(path) as wheel:
+            found |= {name: wheel.read(name) for name in wheel.namelist()}
+    assert found.items() >= files.items()
+    metadata = next(content for name, content in found.items() if name.endswith("METADATA")).decode()
+    for name in ("wetware", "wetware-data", "wetware-science-2", "wetware-science-3"):
+        assert f"Requires-Dist: {name}==" in metadata
+    assert packing.write_group(tmp_path, "science", files) == list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("requirements", "expected"),
+    [
+        (["TOP"], ["fast", "top"]),
+        (["fast >= 2", "early>=2.9"], ["early", "fast"]),
+        (["fast>=2.0.1"], None),
+        (["early>=3"], None),
+        (["fast<3"], None),
+        (["top[all]"], None),
+        (["top", "jinja2"], None),
+        (["lacking"], None),
+    ],
+)
+def test_requirements_are_resolved_without_pip_only_if_the_extras_satisfy_them(
+    installed, requirements, expected
+):
+    found = data_package.resolve(requirements)
+    assert (found and [path.name.split("-")[0] for path in found]) == expected
+
+
+def test_programs_get_compression_if_they_have_native_code_or_mention_it(installed, tmp_path):
+    assert program(tmp_path, ["early"]) == ["early"]
+    assert program(tmp_path, ["early"], "import lzma") == ["early", "wetware_compression"]
+    assert program(tmp_path, ["top"]) == ["fast", "top", "wetware_compression"]
+    assert program(tmp_path, [COMPRESSION]) == ["wetware_compression"]
+    assert "_bz2.py" in unbundle(script_with_packages(b"import bz2", print))
+    assert with_compression(["early"]) == ["early", COMPRESSION]
+    assert with_compression(["fast"]) == ["fast"]
+    assert [is_mentioned(text) for text in ("open('a.tar.xz')", "xz_plane = bzz")] == [True, False]
+
+
+def test_without_the_extra_compression_is_refused_only_if_required(uninstalled, tmp_path):
+    assert script_with_packages(b"import bz2", print) is None
+    with pytest.raises(BundleError, match=r"not installed; wetware\[data\] has it.*make.py data data"):
+        program(tmp_path, [COMPRESSION])
+
+
+def test_a_refusal_names_the_extra_that_has_the_package(uninstalled, tmp_path):
+    error = fetch._error_for_pip_failure("No matching distribution found for pandas>=2", [], tmp_path, [])
+    assert str(error).startswith("pandas>=2 has native code: wetware[data] has it for the sandbox: ")
+
+
+async def test_installing_an_extra_rebuilds_cached_programs(installed, monkeypatch):
+    before = await program_with(["early"])
+    make_wheel(installed / "wheels", "later", files={})
+    monkeypatch.setattr("wetware.sandbox.packages._program_paths", {})
+    assert await program_with(["early"]) != before
+
+
+def test_packaged_bytecode_serves_only_the_same_source(installed):
+    source = "é = 1".encode()
+    (installed / "bytecode").mkdir()
+    (installed / "bytecode/a.code").write_bytes(module_code.encode_packaged({source: b"code"}))
+    (installed / "bytecode/damaged.code").write_bytes(b"")
+    files = {"same.py": source.decode("latin-1").encode(), "other.py": b"e = 1"}
+    modules = module_code.ModuleCode(None, "", None, set(), files)
+
+    class Process:
+        def call_on_loop(self, _request):
+            pass
+
+    assert [modules.take(Process(), name) for name in files] == [b"code", None]
