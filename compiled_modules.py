@@ -116,7 +116,7 @@ MODULES = (
     "services/pubsub/packed_messages.py",
     # requests and responses of web applications
     "serving/connection.py",
-    "serving/core/answer.py",
+    "serving/core/response.py",
     "serving/core/dispatcher.py",
     "serving/wire/records.py",
     "serving/worker.py",

@@ -22,7 +22,7 @@ from package import PACKAGE
 ROOT = Path(__file__).parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support")]
 
-from node_fleet import Fleet, Spawned
+from node_fleet import Fleet, JsonLinesProcess
 
 from report import Report, median, options
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -86,7 +86,7 @@ async def receive(folder, port, target):
         Path(target).unlink()
 
 
-class Copier(Spawned):
+class Copier(JsonLinesProcess):
     """This script, run as one end of the plain copy."""
 
     def __init__(self, *words):

@@ -31,11 +31,11 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "support"), str(ROOT / "tests
 
 from lab import Lab
 from lab_capnp import Echo
-from node_fleet import Fleet, Spawned
+from node_fleet import Fleet, JsonLinesProcess
 
 from report import Report, median, options, percentile
 from wetware import Node
-from wetware.bench.measuring import children, processor_time, ratio, run_interleaved_async
+from wetware.bench.measuring import children, cpu_time, ratio, run_interleaved_async
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.vat import Vat
 from wetware.client.remote import RemoteNode
@@ -47,7 +47,7 @@ from wetware.cluster_node import Cluster
 PARTS = ["calls", "spawn", "members", "pubsub", "detection"]
 EXIT_0 = b"""(module (memory (export "memory") 1) (func (export "_start")))"""
 SPIN = ROOT / "examples" / "spin.wat"
-CAP = 120.0
+TIMEOUT_SECONDS = 120.0
 
 
 class Sizes:
@@ -69,11 +69,11 @@ def quick():
     Sizes.idle, Sizes.messages, Sizes.paced, Sizes.deaths = 3.0, 5000, 100, 1
 
 
-def tell(event, **facts):
+def emit_json(event, **facts):
     print(json.dumps({"event": event, **facts}), flush=True)
 
 
-class Helper(Spawned):
+class Helper(JsonLinesProcess):
     """This script, run as a server or a subscriber."""
 
     def __init__(self, folder, *words):
@@ -93,7 +93,7 @@ async def serve_calls():
     async with Node() as node, Cluster(node, ns="bench") as cluster, Vat(Lab()) as vat:
         cluster.extras["echo"] = lambda account: Lab()
         listener = await vat.listen_tcp()
-        tell("up", port=listener.port, peer=str(cluster.me))
+        emit_json("up", port=listener.port, peer=str(cluster.me))
         await asyncio.Event().wait()
 
 
@@ -113,7 +113,7 @@ async def serve_grpc(folder):
     )
     port = server.add_secure_port("127.0.0.1:0", credentials)
     await server.start()
-    tell("up", port=port)
+    emit_json("up", port=port)
     await server.wait_for_termination()
 
 
@@ -179,7 +179,7 @@ async def calls(report, folder):
             Vat() as vat,
             contextlib.AsyncExitStack() as stack,
         ):
-            await cluster.wait_for(2, timeout=CAP)
+            await cluster.wait_for(2, timeout=TIMEOUT_SECONDS)
             peer = next(record.beat.peer for record in cluster.members() if record.beat.peer != cluster.me)
             began = time.perf_counter()
             session = await cluster.peers.session(peer)
@@ -274,17 +274,17 @@ async def members(report, folder):
     for count in Sizes.groups:
         with fleet_in(folder) as fleet:
             nodes = [fleet.start() for _ in range(count)]
-            fleet.meet(nodes, cap=CAP)
+            fleet.meet(nodes, cap=TIMEOUT_SECONDS)
             started = max(at(node.told("started")[0]) for node in nodes)
             seen = max(at(event) for node in nodes for event in node.told("joined"))
             # Nodes start sequentially, so the last one determines the result.
             report.add(f"all see all, N = {count}", seen - started, "s", "<= 2" if count <= 10 else "")
             await asyncio.sleep(3)
-            before = [processor_time([node.process.pid]) for node in nodes]
+            before = [cpu_time([node.process.pid]) for node in nodes]
             began = time.perf_counter()
             await asyncio.sleep(Sizes.idle)
             passed = time.perf_counter() - began
-            after = [processor_time([node.process.pid]) for node in nodes]
+            after = [cpu_time([node.process.pid]) for node in nodes]
             shares = [(end - begin) / passed * 100 for begin, end in zip(before, after, strict=True)]
             report.add(f"idle, N = {count}, each node", median(shares), "% CPU")
             report.add(
@@ -297,7 +297,7 @@ async def members(report, folder):
 
 def summary(times, lost, began, ended):
     delays = sorted(times)
-    tell(
+    emit_json(
         "heard",
         count=len(delays),
         lost=lost,
@@ -311,7 +311,7 @@ def stamp(size):
     return time.monotonic_ns().to_bytes(8, "little") + bytes(size - 8)
 
 
-class Heard:
+class ReceivedMessages:
     """Records received messages. Each starts with its send time; a one-byte message ends a round."""
 
     def __init__(self):
@@ -324,7 +324,7 @@ class Heard:
     def take(self, content):
         if not self.reached:
             self.reached = True
-            tell("reached")
+            emit_json("reached")
         if not self.began:
             self.began = time.perf_counter()
         if len(content) == 1:
@@ -336,25 +336,25 @@ class Heard:
 
 
 async def hear_ours(folder):
-    heard = Heard()
+    heard = ReceivedMessages()
     async with Node() as node, Cluster(node, ns="bench") as cluster:
-        await cluster.wait_for(2, timeout=CAP)
+        await cluster.wait_for(2, timeout=TIMEOUT_SECONDS)
         topic = await cluster.topic("news")
         async with topic.subscribe(65_535) as messages:
-            tell("up")
+            emit_json("up")
             while True:
                 for message in await messages.batch():
                     heard.lost += message.lost
                     heard.take(message.content)
 
 
-async def hear_zenoh(port):
+async def subscribe_zenoh(port):
     """Count in Zenoh's own thread, because an asyncio queue would take longer than Zenoh itself."""
-    heard = Heard()
+    heard = ReceivedMessages()
     session = zenoh_session(connect=f"tcp/127.0.0.1:{port}")
     subscriber = session.declare_subscriber("news", lambda sample: heard.take(sample.payload.to_bytes()))
     try:
-        tell("up")
+        emit_json("up")
         await asyncio.Event().wait()
     finally:
         subscriber.undeclare()
@@ -376,7 +376,7 @@ def zenoh_session(**where):
 async def hear_nats(port):
     import nats
 
-    heard = Heard()
+    heard = ReceivedMessages()
     connection = await nats.connect(f"nats://127.0.0.1:{port}", pending_size=1 << 28)
 
     async def take(message):
@@ -384,12 +384,12 @@ async def hear_nats(port):
 
     await connection.subscribe("news", cb=take, pending_msgs_limit=1 << 20, pending_bytes_limit=1 << 28)
     await connection.flush()
-    tell("up")
+    emit_json("up")
     await asyncio.Event().wait()
 
 
 @contextlib.asynccontextmanager
-async def say_ours(folder, each=1):
+async def publish_wetware(folder, each=1):
     """Publish `each` messages per call."""
     async with Node() as node, Cluster(node, ns="bench", runtime=RuntimeDirectory(folder)) as cluster:
         topic = await cluster.topic("news")
@@ -469,7 +469,7 @@ def free_port():
 
 
 async def pubsub(report, folder):
-    sayers = {"ours": say_ours, "ours, 64 messages a call": partial(say_ours, each=64)}
+    sayers = {"ours": publish_wetware, "ours, 64 messages a call": partial(publish_wetware, each=64)}
     if installed("zenoh"):
         sayers["zenoh, plain"] = say_zenoh
     if installed("nats") and nats_server() is not None:
@@ -520,13 +520,13 @@ async def measure(one, burst, listeners):
     await one(b".")
     paced = await heard()
     pids = [os.getpid(), *children(os.getpid())]
-    used = processor_time(pids)
+    used = cpu_time(pids)
     began = time.perf_counter()
     await burst([stamp(64) for _ in range(Sizes.messages)])
     await one(b".")
     bursts = await heard()
     seconds = time.perf_counter() - began
-    work = (processor_time(pids) - used) / Sizes.messages * 1e6
+    work = (cpu_time(pids) - used) / Sizes.messages * 1e6
     lost = sum(Sizes.messages - found["count"] for found in bursts)
     rate = min(found["count"] for found in bursts) / seconds
     return rate, max(found["p50"] for found in paced), max(found["p99"] for found in paced), lost, work
@@ -575,7 +575,7 @@ async def helper(words):
         case ["hear", "ours", folder]:
             await hear_ours(folder)
         case ["hear", "zenoh", port]:
-            await hear_zenoh(port)
+            await subscribe_zenoh(port)
         case ["hear", "nats", port]:
             await hear_nats(port)
 

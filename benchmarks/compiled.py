@@ -23,20 +23,20 @@ sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "capnp"), str(ROOT / "tests" 
 
 from peer_tools import go_client
 from report import Report, options
-from wetware.bench.measuring import processor_time, turns
+from wetware.bench.measuring import cpu_time, run_interleaved
 
 COMPILED = ROOT / "build" / "compiled"
 EMPTY = b'(module (memory (export "memory") 1) (func (export "_start")))'
 SIDES = {"Python": ROOT / "src", "compiled": COMPILED}
 
 
-async def quickest(rounds, count, pids, work):
+async def best_cpu_microseconds(rounds, count, pids, work):
     """Return the CPU microseconds that these processes use per operation, in the fastest round."""
     found = []
     for _ in range(rounds):
-        before = processor_time(pids)
+        before = cpu_time(pids)
         await work()
-        found.append((processor_time(pids) - before) / count * 1e6)
+        found.append((cpu_time(pids) - before) / count * 1e6)
     return min(found)
 
 
@@ -60,8 +60,8 @@ def calls():
                     number(await call)
 
             return {
-                "a call that follows another": await quickest(500, 10, pids, one_by_one),
-                "a call among 1,000": await quickest(30, 1000, pids, in_flight),
+                "a call that follows another": await best_cpu_microseconds(500, 10, pids, one_by_one),
+                "a call among 1,000": await best_cpu_microseconds(30, 1000, pids, in_flight),
             }
 
         try:
@@ -80,7 +80,7 @@ async def spawn():
             for _ in range(10):
                 await (await node.spawn(program, stdout="null")).wait()
 
-        return {"spawn, run, exit, wait": await quickest(300, 10, [os.getpid()], processes)}
+        return {"spawn, run, exit, wait": await best_cpu_microseconds(300, 10, [os.getpid()], processes)}
 
 
 async def remote():
@@ -105,7 +105,11 @@ async def remote():
                         await (await node.spawn(process.cid)).monitor()
 
                 pids = [os.getpid(), member.process.pid]
-                return {"spawn on another node, monitor, exit": await quickest(100, 10, pids, processes)}
+                return {
+                    "spawn on another node, monitor, exit": await best_cpu_microseconds(
+                        100, 10, pids, processes
+                    )
+                }
         finally:
             fleet.close()
 
@@ -129,7 +133,7 @@ async def puts():
                     for _ in range(4):
                         await leader.put(item={"key": b"key %d" % number, "value": raft.VALUE})
 
-                found[f"a put, {clients} clients"] = await quickest(40, 4 * clients, pids, write)
+                found[f"a put, {clients} clients"] = await best_cpu_microseconds(40, 4 * clients, pids, write)
             return found
         finally:
             await members.close()
@@ -148,12 +152,12 @@ def go():
         for what, count in (("a call that follows another", 1), ("a call among 1,000", 1000)):
             took = []
             for _ in range(5):
-                used = processor_time([server.pid])
+                used = cpu_time([server.pid])
                 caller = subprocess.Popen([client, "calls", path, str(count)], stdout=subprocess.PIPE)
                 rate = float(caller.stdout.read())
                 _, _, usage = os.wait4(caller.pid, 0)
                 caller.returncode = 0
-                used = processor_time([server.pid]) - used + usage.ru_utime + usage.ru_stime
+                used = cpu_time([server.pid]) - used + usage.ru_utime + usage.ru_stime
                 took.append(used / rate * 1e6)  # it makes calls for one second
             found[what] = min(took)
         server.kill()
@@ -180,9 +184,9 @@ def etcd():
                 for clients in (32, 256):
                     took = []
                     for _ in range(5):
-                        used = processor_time(pids)
+                        used = cpu_time(pids)
                         rate, _ = await raft.compiled(client, "etcd", address, clients, 1)
-                        took.append((processor_time(pids) - used) / rate * 1e6)
+                        took.append((cpu_time(pids) - used) / rate * 1e6)
                     found[f"a put, {clients} clients"] = min(took)
                 return found
             finally:
@@ -212,7 +216,7 @@ def main():
     report = Report("compiled")
     for part in chosen.parts:
         ways = {name: lambda part=part, at=at: measured(part, at) for name, at in SIDES.items()}
-        found = turns(ways, 2 if chosen.quick else 5)
+        found = run_interleaved(ways, 2 if chosen.quick else 5)
         least = {
             name: {what: min(one[what] for one in rounds) for what in rounds[0]}
             for name, rounds in found.items()

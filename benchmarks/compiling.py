@@ -8,7 +8,7 @@ from report import median
 from wetware import Node
 
 
-def processors():
+def total_cpu_seconds():
     """Return the CPU seconds of this process and of its reaped children."""
     children = resource.getrusage(resource.RUSAGE_CHILDREN)
     return time.process_time() + children.ru_utime + children.ru_stime
@@ -31,12 +31,12 @@ async def part_compiling(report, quick):
 
     for _ in range(2 if quick else 5):
         for way in ("plain", "ww run", "node"):
-            wall, used = time.perf_counter(), processors()
+            wall, used = time.perf_counter(), total_cpu_seconds()
             if way == "plain":
                 plain(wasm)
             else:
                 await by_node(command=way == "ww run")
-            took.setdefault(way, []).append((processors() - used, time.perf_counter() - wall))
+            took.setdefault(way, []).append((total_cpu_seconds() - used, time.perf_counter() - wall))
     used, wall = ({way: median([t[i] for t in times]) for way, times in took.items()} for i in (0, 1))
     report.add(f"compiling {len(wasm) / 1e6:.1f} MB of Go, plain wasmtime", used["plain"] * 1e3, "ms")
     for what, ratio in (

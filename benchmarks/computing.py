@@ -16,16 +16,16 @@ import shutil
 import subprocess
 
 import wetware
-from peer_tools import BUILT, PROGRAMS, left_out
+from peer_tools import BUILT, PROGRAMS, report_skipped
 from report import Report, median
 from report import options as parse
 from wetware.bench.languages import native_python
-from wetware.bench.measuring import processor_time, ratio, run_interleaved_async
+from wetware.bench.measuring import cpu_time, ratio, run_interleaved_async
 
 EVERYDAY = PROGRAMS / "everyday.py"
 SOURCE = EVERYDAY.read_text(encoding="utf-8")
 SIZES = runpy.run_path(str(EVERYDAY))["SIZES"]
-LEAST = 2
+MIN_RUN_SIZE = 2
 """The size of a nearly empty run, whose time is subtracted."""
 LIMITS = wetware.Limits(memory="512MiB")
 GOALS = {"a run": "<= 3.3", "a run, ww start": "<= 3.3", "an isolated run": "<= 2.8"}
@@ -63,10 +63,10 @@ class Peer:
         return await asyncio.to_thread(self._ask, name, size)
 
     def _ask(self, name, size):
-        began = processor_time([self.process.pid])
+        began = cpu_time([self.process.pid])
         self.process.stdin.write(f"{name} {size}\n")
         result = self.process.stdout.readline().strip()
-        return processor_time([self.process.pid]) - began, result
+        return cpu_time([self.process.pid]) - began, result
 
     def close(self):
         self.process.stdin.close()
@@ -81,16 +81,16 @@ def peers(python):
     if node and pyodide.is_dir():
         found["Pyodide"] = Peer(node, str(PROGRAMS / "pyodide.mjs"), str(pyodide), str(EVERYDAY))
     else:
-        left_out("Pyodide", f"there is no node, or no {pyodide}")
+        report_skipped("Pyodide", f"there is no node, or no {pyodide}")
     eryx = os.environ.get("ERYX_PYTHON", python)
     if subprocess.run([eryx, "-c", "import eryx"], stderr=subprocess.DEVNULL, check=False).returncode:
-        left_out("pyeryx", f"{eryx} has none")
+        report_skipped("pyeryx", f"{eryx} has none")
     else:
         found["pyeryx"] = Peer(eryx, "-c", ERYX)
     return found
 
 
-def fresh(node, **options):
+def fresh_variant(node, **options):
     async def run(name, size):
         done = await node.run(f"{SOURCE}\nprint(run({name!r}, {size}))", limits=LIMITS, **options)
         return done.cpu, done.stdout.strip() or done.stderr
@@ -98,7 +98,7 @@ def fresh(node, **options):
     return run
 
 
-def staying(python):
+def persistent_variant(python):
     async def run(name, size):
         done = await python.run(f"print(run({name!r}, {size}))", timeout="2m")
         return done.cpu, done.stdout.strip() or done.stderr
@@ -121,11 +121,11 @@ async def measure(report, names, python, rounds):
         await session.run(SOURCE)
         await isolated.run(SOURCE)
         ways = {
-            "a run": fresh(node),
-            "a session": staying(session),
-            "a run, ww start": fresh(started),
-            "an isolated run": fresh(node, isolation="process"),
-            "an isolated session": staying(isolated),
+            "a run": fresh_variant(node),
+            "a session": persistent_variant(session),
+            "a run, ww start": fresh_variant(started),
+            "an isolated run": fresh_variant(node, isolation="process"),
+            "an isolated session": persistent_variant(isolated),
             **others,
         }
         beside = {way: [] for way in ways if way != "native"}
@@ -135,7 +135,7 @@ async def measure(report, names, python, rounds):
             async def once(way, name=name, results=results):
                 took, result = await way(name, SIZES[name])
                 results.add(result)
-                return took - (await way(name, LEAST))[0]
+                return took - (await way(name, MIN_RUN_SIZE))[0]
 
             for way in ways.values():  # Pyodide's code is optimised while it runs
                 await once(way)

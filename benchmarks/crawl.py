@@ -36,7 +36,7 @@ WORKERS = (1, 2, 4)
 PROGRAMS = {"httpcore": "an asyncio program", "aiohttp": "an asyncio program with aiohttp"}
 
 
-class Timed(Server):
+class TimingServer(Server):
     """A server that records the times of its first and last requests."""
 
     def __init__(self, site):
@@ -49,7 +49,7 @@ class Timed(Server):
         await super()._answer(*request)
 
 
-async def beside(server, library):
+async def run_baseline(server, library):
     """Run the baseline crawler as a subprocess."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, __file__, "--plain", library, str(server.port)), stdout=asyncio.subprocess.PIPE
@@ -70,7 +70,7 @@ async def crawl(workers):
             pass
 
 
-def used(processes):
+def cpu_seconds_used(processes):
     """Return the CPU seconds used by these processes and by exited children."""
     ticks = 0
     for process in processes:
@@ -82,7 +82,7 @@ def used(processes):
 
 
 async def main(chosen):
-    from team import VOLUME, WW, build, have_interpreter
+    from team import VOLUME, WW, build, ensure_interpreter
 
     site = Site(300 if chosen.quick else 2400, 60, silent=0)
     expected = len(site.truth(DEPTH).successes)
@@ -93,8 +93,8 @@ async def main(chosen):
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         os.environ |= {"WW_RUNTIME": str(folder / "run"), "WW_DATA": str(folder / "data")}
-        server = await stack.enter_async_context(Timed(site))
-        await asyncio.to_thread(lambda: have_interpreter(build(ROOT / "build" / "crawler.pyz")))
+        server = await stack.enter_async_context(TimingServer(site))
+        await asyncio.to_thread(lambda: ensure_interpreter(build(ROOT / "build" / "crawler.pyz")))
         for name in ("anna", "bert"):
             (folder / name).mkdir()
             given = ("--http", server.grant, "--volume", f"{VOLUME}={folder / name}")
@@ -111,12 +111,12 @@ async def main(chosen):
                 server.first = 0.0
                 server.served.clear()
                 server.asked.clear()
-                before = used(nodes)
-                await (beside(server, who) if who in programs else crawl(who))
+                before = cpu_seconds_used(nodes)
+                await (run_baseline(server, who) if who in programs else crawl(who))
                 pages = server.served.total()
                 assert pages == expected, f"{who}: {pages} pages, of {expected}"
                 found.append(pages / (server.last - server.first))
-                costs[who].append((used(nodes) - before) / pages * 1000)
+                costs[who].append((cpu_seconds_used(nodes) - before) / pages * 1000)
                 told = f"{found[-1]:.0f} pages/s, {costs[who][-1]:.1f} ms of processor time a page"
                 print(f"  {who}: {told}", file=sys.stderr, flush=True)
     report = Report("crawl")

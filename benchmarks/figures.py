@@ -20,11 +20,11 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "src"))
 
-from wetware.bench.measuring import machine
-from wetware.bench.results import shown
+from wetware.bench.measuring import machine_info
+from wetware.bench.results import format_cell
 
 PAGE = ROOT / "docs" / "performance.md"
-KEPT = ROOT / "build" / "bench"
+RESULTS_DIRECTORY = ROOT / "build" / "bench"
 BLOCK = re.compile(r"(<!-- figures: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 
@@ -226,7 +226,7 @@ def compile_package():
 def measure(table, quick):
     """Run a table's benchmark, saving to build/bench/TABLE.json. Return whether it succeeded."""
     name, *parts = RUNS[table]
-    found = KEPT / f"{table}.json"
+    found = RESULTS_DIRECTORY / f"{table}.json"
     if table in {"native", "busy"}:
         command = ["-m", "wetware", "bench", name, "--out", str(found.with_suffix(".html"))]
     else:
@@ -244,7 +244,7 @@ def amount(row):
     for larger, smaller, factor in (("ms", "µs", 1000), ("KB", "bytes", 1000), ("MB", "KB", 1000)):
         if unit == smaller and value >= factor:
             value, unit = value / factor, larger
-    return f"{shown(value)} {unit}" if unit != "/s" else f"{shown(float(f'{value:.3g}'))}/s"
+    return f"{format_cell(value)} {unit}" if unit != "/s" else f"{format_cell(float(f'{value:.3g}'))}/s"
 
 
 def compared(table, found):
@@ -286,11 +286,11 @@ def packages(found):
     for (package, what), row in rows.items():
         if row["unit"] == "ms":
             ratio = rows.get((package, f"{what}, beside python -I"))
-            beside = f"{shown(ratio['value'])} of `python -I`" if ratio else "-"
+            beside = f"{format_cell(ratio['value'])} of `python -I`" if ratio else "-"
             kind = {"clock": "wall-clock time", "processor time": "CPU time"}.get(what, what)
             yield f"| a run with {package}, {kind} | {amount(row)} | {beside} |"
         elif row["unit"] == "times native":
-            yield f"| {package}, {what} | - | {shown(row['value'])} times as long |"
+            yield f"| {package}, {what} | - | {format_cell(row['value'])} times as long |"
 
 
 def crawler(found):
@@ -310,7 +310,7 @@ def messages(found):
     yield "| | encode | decode |"
     yield "| --- | --- | --- |"
     for case in dict.fromkeys(name.partition(" ")[2] for name in rows):
-        yield f"| {case} | {shown(rows[f'encode {case}'])} | {shown(rows[f'decode {case}'])} |"
+        yield f"| {case} | {format_cell(rows[f'encode {case}'])} | {format_cell(rows[f'decode {case}'])} |"
 
 
 def compiled(found):
@@ -331,7 +331,7 @@ def native(found):
     yield f"| --- |{' --- |' * len(ways)}"
     for table in section["tables"]:
         medians = dict(zip(table["columns"], table["rows"][-1], strict=True))
-        cells = " | ".join(shown(medians.get(way)) for way in ways)
+        cells = " | ".join(format_cell(medians.get(way)) for way in ways)
         yield f"| {table['title'].partition(':')[0]} | {cells} |"
 
 
@@ -360,17 +360,23 @@ def busy(found):
     yield "| --- | --- | --- |"
     last = [{row[0]: row[len(cores) + 1 + len(cores) - 1] for row in t["rows"]} for t in section["tables"]]
     for language in last[0]:
-        speeds = " | ".join(f"{shown(each[language])} times as fast" for each in last if language in each)
+        speeds = " | ".join(
+            f"{format_cell(each[language])} times as fast" for each in last if language in each
+        )
         yield f"| {language}, on {cores[-1]} processors | {speeds} |"
 
 
 def table_of(name):
     """Return the lines of a table, from the latest saved results."""
     if name == "machine":
-        facts = machine()
+        facts = machine_info()
         versions = f"Python {facts['python']}, wasmtime {facts['wasmtime']}"
         yield f"Measured on {facts['processors']} processors ({facts['processor']}), {versions}."
-        kept = {name: KEPT / f"{name}.json" for name in RUNS if (KEPT / f"{name}.json").exists()}
+        kept = {
+            name: RESULTS_DIRECTORY / f"{name}.json"
+            for name in RUNS
+            if (RESULTS_DIRECTORY / f"{name}.json").exists()
+        }
         kept.pop("compiled", None)  # this benchmark measures both variants
         plain = [
             name for name, file in kept.items() if not json.loads(file.read_text())["machine"].get("compiled")
@@ -378,7 +384,7 @@ def table_of(name):
         but = f", but for: {', '.join(plain)}" if plain else ""
         yield f"Modules are compiled, as in a wheel{but}."
         return
-    found = json.loads((KEPT / f"{name}.json").read_text())
+    found = json.loads((RESULTS_DIRECTORY / f"{name}.json").read_text())
     yield from compared(name, found) if name in ROWS else globals()[name](found)
     if was_busy(found["machine"]) and name not in {"busy", "compiled"}:
         load = found["machine"]["load"]
@@ -398,7 +404,7 @@ def main():
     chosen = parser.parse_args()
     if unknown := set(chosen.tables) - set(RUNS):
         parser.error(f"no table {', '.join(sorted(unknown))}; there are {', '.join(RUNS)}")
-    KEPT.mkdir(parents=True, exist_ok=True)
+    RESULTS_DIRECTORY.mkdir(parents=True, exist_ok=True)
     if not (chosen.kept or chosen.interpreted):
         compile_package()
     failed = []
@@ -416,7 +422,7 @@ def write(names):
 
     def regenerate(block):
         begin, name, end = block.groups()
-        if name not in names or (name != "machine" and not (KEPT / f"{name}.json").exists()):
+        if name not in names or (name != "machine" and not (RESULTS_DIRECTORY / f"{name}.json").exists()):
             return block[0]
         return f"{begin}{chr(10).join(table_of(name))}\n{end}"
 

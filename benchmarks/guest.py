@@ -28,7 +28,7 @@ HELLO = "print('hello')\n"
 IDLE = "print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n"
 SMALL = b'(module (memory (export "memory") 1) (func (export "_start")))'
 MEGABYTE = bytes(1_000_000)
-ROOMY = Limits(memory=1 << 30)
+LARGE_MEMORY_LIMITS = Limits(memory=1 << 30)
 
 
 class Echo(BytecodeCache_Server):
@@ -79,7 +79,11 @@ async def calls_go(report, node, count):
 
     async def start(calls):
         return await node.spawn(
-            program, args=["calls", str(calls)], stdout="capture", capabilities={"echo": echo}, limits=ROOMY
+            program,
+            args=["calls", str(calls)],
+            stdout="capture",
+            capabilities={"echo": echo},
+            limits=LARGE_MEMORY_LIMITS,
         )
 
     async def run(calls):
@@ -96,7 +100,7 @@ async def calls_go(report, node, count):
         args=["fetch", str(count // 20)],
         stdout="capture",
         capabilities={"echo": echo},
-        limits=ROOMY,
+        limits=LARGE_MEMORY_LIMITS,
     )
     report.add(
         "Go: results of 1 MB through RPC", float((await printed(process))[0].split()[1]), "MB/s", ">= 60"
@@ -185,7 +189,7 @@ async def spawns(report, node, count):
     ways = {"Python": (await node.load(PYTHON), {"args": ["spawns", str(count // 4), cid.binary.hex()]})}
     try:
         program = await node.load(build.go_module("tests/guests/go/sessions"))
-        ways["Go"] = (program, {"args": ["spawns", str(count // 4)], "limits": ROOMY})
+        ways["Go"] = (program, {"args": ["spawns", str(count // 4)], "limits": LARGE_MEMORY_LIMITS})
     except build.ToolchainMissing as missing:
         print(f"  Go: skipped, {missing}", file=sys.stderr)
     for language, (program, given) in ways.items():

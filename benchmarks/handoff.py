@@ -54,7 +54,7 @@ async def fetch(cluster, host):
     return (await (await cluster.peers.session(peer)).cap_store.get(id="echo")).cap._as(Signer)
 
 
-async def travelled(caller, host, folder, intermediaries):
+async def pass_capability(caller, host, folder, intermediaries):
     """Return the host's object after it has been passed to `caller` over nodes that have since left."""
     async with contextlib.AsyncExitStack() as stack:
         chain = [await start(stack, folder) for _ in range(intermediaries)]
@@ -91,8 +91,8 @@ async def measure(folder, rounds):
         async with asyncio.timeout(300), contextlib.AsyncExitStack() as stack:
             caller = await start(stack, folder)
             cases = {
-                "after one intermediary": await travelled(caller, host, folder, 1),
-                "after three intermediaries": await travelled(caller, host, folder, 3),
+                "after one intermediary": await pass_capability(caller, host, folder, 1),
+                "after three intermediaries": await pass_capability(caller, host, folder, 3),
                 DIRECT: await fetch(caller, host),
             }
             return await run_interleaved_async(

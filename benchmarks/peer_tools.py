@@ -11,7 +11,7 @@ PROGRAMS = ROOT / "benchmarks" / "programs"
 BUILT = ROOT / "build" / "bench"
 
 
-def left_out(what, why):
+def report_skipped(what, why):
     """Report that a measurement is skipped, and why."""
     print(f"  {what}: not measured, {why}", file=sys.stderr, flush=True)
 
@@ -20,7 +20,7 @@ def go_client():
     """Build `programs/client/`. Return None if Go is missing or its modules cannot be fetched."""
     go = shutil.which("go") or shutil.which("go", path="/usr/local/go/bin")
     if go is None:
-        return left_out("Go clients", "there is no go on PATH (https://go.dev/dl)")
+        return report_skipped("Go clients", "there is no go on PATH (https://go.dev/dl)")
     BUILT.mkdir(parents=True, exist_ok=True)
     target = BUILT / "client"
     done = subprocess.run(
@@ -32,14 +32,14 @@ def go_client():
         check=False,
     )
     if done.returncode:
-        return left_out("Go clients", f"go build failed:\n{done.stderr.strip()}")
+        return report_skipped("Go clients", f"go build failed:\n{done.stderr.strip()}")
     return target
 
 
 def erlang():
     """Return the command that runs the compiled `programs/beam.erl`, or None if Erlang is missing."""
     if shutil.which("erl") is None or shutil.which("erlc") is None:
-        return left_out("Erlang", "there is no erl and erlc on PATH (Debian: erlang-base)")
+        return report_skipped("Erlang", "there is no erl and erlc on PATH (Debian: erlang-base)")
     BUILT.mkdir(parents=True, exist_ok=True)
     subprocess.run(["erlc", "-o", BUILT, PROGRAMS / "beam.erl"], check=True)
     loopback = ["-start_epmd", "false", "-kernel", "inet_dist_use_interface", "{127,0,0,1}"]

@@ -23,9 +23,9 @@ from package import PACKAGE
 ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "tests" / "capnp")]
 
-from peer_tools import PROGRAMS, erlang, go_client, left_out
+from peer_tools import PROGRAMS, erlang, go_client, report_skipped
 from report import Report, options
-from wetware.bench.measuring import median, ratio, turns
+from wetware.bench.measuring import median, ratio, run_interleaved
 
 ROUNDS = {True: 3, False: 9}
 
@@ -90,7 +90,7 @@ def compare(report, quick, sides, unit, *columns):
     """Measure the sides alternately. The first side is wetware."""
     for side in sides.values():
         side()  # once, to warm up
-    found = turns(sides, ROUNDS[quick])
+    found = run_interleaved(sides, ROUNDS[quick])
     first = next(iter(found))
     for index, column in enumerate(columns):
         for name in found:
@@ -150,7 +150,7 @@ def calls(report, quick):
 
 def nats(sides):
     if shutil.which("nats-server") is None or importlib.util.find_spec("nats") is None:
-        return left_out("NATS", "it takes nats-server (Debian) and nats-py")
+        return report_skipped("NATS", "it takes nats-server (Debian) and nats-py")
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = str(free.getsockname()[1])
@@ -176,7 +176,7 @@ def remote(report, quick):
         compare(report, quick, ways, "µs", "remote spawn, monitor, exit, p50")
 
 
-def death(report, quick):
+def measure_failure_detection(report, quick):
     """Measure the time from kill -9 of a node until a monitor on another node fires."""
     with Sides() as sides:
         sides.epmd()
@@ -201,7 +201,13 @@ def death(report, quick):
         compare(report, quick, ways, "µs", "kill -9 of a node, until its watcher knows")
 
 
-PARTS = {"spawn": spawn, "memory": memory, "calls": calls, "remote": remote, "death": death}
+PARTS = {
+    "spawn": spawn,
+    "memory": memory,
+    "calls": calls,
+    "remote": remote,
+    "death": measure_failure_detection,
+}
 
 
 def main():

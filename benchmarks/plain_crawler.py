@@ -13,13 +13,13 @@ from collections import deque
 from pathlib import Path
 from urllib.parse import urljoin
 
-from fetching import AGENT, Answer, Rules
+from fetching import AGENT, Response, Rules
 from links import links_of, resolve
 from pages import DOMAIN
 from results import _RESULT, _TABLES
 
 DEPTH = 8
-AT_ONCE = 12
+CONCURRENCY = 12
 MOST_BYTES = 256 << 10
 
 
@@ -36,9 +36,9 @@ async def httpcore_requests(port):
         async with pool.stream("GET", where, headers=headers) as response:
             body = await _body(response.aiter_stream())
         found = {name.decode().lower(): value.decode() for name, value in response.headers}
-        return Answer(response.status, body, found)
+        return Response(response.status, body, found)
 
-    async with httpcore.AsyncConnectionPool(max_connections=AT_ONCE) as pool:
+    async with httpcore.AsyncConnectionPool(max_connections=CONCURRENCY) as pool:
         yield ask
 
 
@@ -60,11 +60,11 @@ async def aiohttp_requests(port):
     async def ask(url):
         async with session.get(url, allow_redirects=False) as response:
             body = await _body(response.content.iter_any())
-        return Answer(
+        return Response(
             response.status, body, {name.lower(): value for name, value in response.headers.items()}
         )
 
-    connector = aiohttp.TCPConnector(limit=AT_ONCE, resolver=Here())
+    connector = aiohttp.TCPConnector(limit=CONCURRENCY, resolver=Here())
     async with aiohttp.ClientSession(connector=connector, headers={"User-Agent": AGENT}) as session:
         yield ask
 
@@ -115,7 +115,7 @@ class Crawler:
         self._waiting = {}  # by host
         self._tasks = {}
         self._left = 0
-        self._slots = asyncio.Semaphore(AT_ONCE)
+        self._slots = asyncio.Semaphore(CONCURRENCY)
         self._done = asyncio.Event()
 
     async def run(self, start):
@@ -158,7 +158,7 @@ class Crawler:
             page, url = waiting.popleft()
             async with self._slots:
                 rules = rules or Rules(await self._get(urljoin(url, "/robots.txt")))
-                answer = await self._get(url) if rules.allow(url) else Answer(-3)
+                answer = await self._get(url) if rules.allow(url) else Response(-3)
                 page.links = await self._links_of(url, answer)
             for link in page.links:
                 self._add(link, page.depth + 1)
@@ -172,7 +172,7 @@ class Crawler:
     async def _get(self, url):
         for _ in range(3):
             answer = await self._ask(url)
-            if not answer.may_change:
+            if not answer.is_retryable:
                 break
         return answer
 

@@ -23,7 +23,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 START = "from wetware.cli.main import main; main()"
 JOB = "import sys, json; print(json.dumps(sum(range(json.loads(sys.argv[1])))))"
-AT_ONCE = 4 * (os.cpu_count() or 1)
+CONCURRENCY = 4 * (os.cpu_count() or 1)
 JOBS, ROUNDS = 200, 9
 LOCAL, ONE, THREE, WORKERS, PROCESSES = (
     "node.pool(), this process",
@@ -40,13 +40,13 @@ def job(number):
 
 def through(pool):
     async def run(numbers):
-        return [result.value async for result in pool.map(job, numbers, concurrency=AT_ONCE)]
+        return [result.value async for result in pool.map(job, numbers, concurrency=CONCURRENCY)]
 
     return run
 
 
 async def in_processes(numbers):
-    slots = asyncio.Semaphore(AT_ONCE)
+    slots = asyncio.Semaphore(CONCURRENCY)
 
     async def run(number):
         async with slots:

@@ -27,7 +27,7 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "benchmarks")]
 
 from etcd import BINARY, Etcd
-from peer_tools import go_client, left_out
+from peer_tools import go_client, report_skipped
 from wetware.bench.measuring import ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, WetwareError
@@ -137,7 +137,7 @@ async def puts(report, quick):
                 socket = folder / f"{number}.sock"
                 sides["wetware"] = lambda count: compiled(client, "raft", socket, Raft._id, count, seconds)
             if etcd is None:
-                left_out("etcd", "it is not on PATH (Debian: etcd-server)")
+                report_skipped("etcd", "it is not on PATH (Debian: etcd-server)")
             elif client is not None:
                 await etcd.start()
                 address = f"127.0.0.1:{await etcd.leader()}"

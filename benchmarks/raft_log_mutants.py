@@ -50,7 +50,7 @@ def main():
         if raft_mutants.run_suites(folder, SUITES, 600) != "survived":
             sys.exit("the suites fail on the unchanged source; mend that first")
         faults = [*by_hand(folder), *by_chance(folder, options)]
-        outcomes, survivors = attack(folder, faults, options.seconds)
+        outcomes, survivors = run_mutants(folder, faults, options.seconds)
     total = sum(outcomes.values())
     for one in survivors:
         print(f"  survived: {one}")
@@ -88,7 +88,7 @@ def by_chance(folder, options):
         )
 
 
-def attack(folder, faults, seconds):
+def run_mutants(folder, faults, seconds):
     outcomes, survivors = {}, []
     for what, file, mutant in faults:
         path = folder / LOG / file

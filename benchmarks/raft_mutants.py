@@ -43,8 +43,8 @@ def pytest_collection_modifyitems(items):
         if item.get_closest_marker("slow"):
             item.add_marker(pytest.mark.skip(reason="slow suite"))
 """
-SHIFTED = {ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt}
-TURNED = {
+BOUNDARY_OPERATORS = {ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt}
+NEGATED_OPERATORS = {
     ast.Eq: ast.NotEq,
     ast.NotEq: ast.Eq,
     ast.Is: ast.IsNot,
@@ -130,9 +130,9 @@ class Sites(ast.NodeVisitor):
             self.visit(node.value)
 
     def visit_Compare(self, node):
-        if type(node.ops[0]) in TURNED:
+        if type(node.ops[0]) in NEGATED_OPERATORS:
             self.add("turn comparison", node)
-        if type(node.ops[0]) in SHIFTED:
+        if type(node.ops[0]) in BOUNDARY_OPERATORS:
             self.add("shift comparison", node)
         self.generic_visit(node)
 
@@ -176,9 +176,9 @@ def mutate(tree, kind, number):
         )
         getattr(parent, name)[position] = ast.copy_location(ast.Pass(), node)
     elif kind == "turn comparison":
-        node.ops[0] = TURNED[type(node.ops[0])]()
+        node.ops[0] = NEGATED_OPERATORS[type(node.ops[0])]()
     elif kind == "shift comparison":
-        node.ops[0] = SHIFTED[type(node.ops[0])]()
+        node.ops[0] = BOUNDARY_OPERATORS[type(node.ops[0])]()
     elif kind == "and for or":
         node.op = ast.And() if isinstance(node.op, ast.Or) else ast.Or()
     elif kind == "drop not":
@@ -270,10 +270,10 @@ def main():
             sys.exit("the suites fail on the unchanged source; mend that first")
         sites = [site for site in all_sites(folder) if options.file in (None, str(site[0]))]
         chosen = random.Random(options.seed).sample(sites, min(options.count, len(sites)))
-        report(options, sites, *attack(options, folder, chosen, suites))
+        report(options, sites, *run_mutants(options, folder, chosen, suites))
 
 
-def attack(options, folder, chosen, suites):
+def run_mutants(options, folder, chosen, suites):
     """Apply each mutation in turn, and return the outcomes and the survivors."""
     outcomes, survivors = {}, []
     for count, (relative, kind, number, line) in enumerate(chosen, 1):

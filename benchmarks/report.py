@@ -12,7 +12,7 @@ from package import PACKAGE
 
 sys.path.insert(0, str(PACKAGE))
 
-from wetware.bench.measuring import is_compiled, machine, median, percentile
+from wetware.bench.measuring import is_compiled, machine_info, median, percentile
 
 __all__ = ["Report", "median", "options", "percentile"]
 
@@ -65,7 +65,7 @@ class Report:
         if json_path:
             content = {
                 "title": self.title,
-                "machine": machine(),
+                "machine": machine_info(),
                 "rows": [asdict(row) for row in self.rows],
             }
             Path(json_path).write_text(json.dumps(content, indent=2) + "\n")

@@ -352,7 +352,7 @@ async def megabytes(_ping, blob, _number, _root):
 MEASURES = {"sequential calls/s": sequential, "1,000 in flight calls/s": in_flight, "1 MB echo/s": megabytes}
 
 
-def turns(pairs, measures=MEASURES, rounds=None):
+def run_interleaved(pairs, measures=MEASURES, rounds=None):
     """Measure all pairs alternately, and return {measure: {pair: [figure of each round]}}."""
     found = {name: defaultdict(list) for name in measures}
     for _ in range(rounds or Sizes.rounds):
@@ -379,7 +379,7 @@ def pairs(report, folder):
     }
     try:
         for way in ("unix", "tcp"):
-            found = turns(
+            found = run_interleaved(
                 {
                     "pycapnp to pycapnp": (pycapnp, their_server, way),
                     "ours to pycapnp": (ours, their_server, way),
@@ -403,7 +403,7 @@ def pairs(report, folder):
                     "times",
                     both,
                 )
-        found = turns({"ours": (memory, None, ""), "pycapnp": (pycapnp_pair, None, "")})
+        found = run_interleaved({"ours": (memory, None, ""), "pycapnp": (pycapnp_pair, None, "")})
         for name, figures in found.items():
             report.add(f"one process: ours in memory, {name}", median(figures["ours"]), "/s")
             report.add(f"one process: pycapnp, pair of sockets, {name}", median(figures["pycapnp"]), "/s")
@@ -474,7 +474,7 @@ def others(report, folder):
             clients[name] = client
     try:
         for way in ("unix", "tcp"):
-            found = turns({name: (clients[name], servers[name], way) for name in servers})
+            found = run_interleaved({name: (clients[name], servers[name], way) for name in servers})
             for name, figures in found.items():
                 for other, values in figures.items():
                     report.add(f"{way}: {other}, {name}", median(values), "/s")
@@ -546,7 +546,7 @@ def chain(report, folder):
     delay = Delay(server, folder, 0.0025)
     measures = {"one call": one_call, "four deep": four_deep}
     try:
-        found = turns({"unix": (ours, server, "unix")}, measures)
+        found = run_interleaved({"unix": (ours, server, "unix")}, measures)
         one, four = found["one call"]["unix"], found["four deep"]["unix"]
         report.add("unix: one call", median(one) * 1e6, "µs")
         report.add("unix: four dependent calls, pipelined", median(four) * 1e6, "µs")
@@ -557,11 +557,11 @@ def chain(report, folder):
             "<= 2",
         )
         their_server = Server("pycapnp", folder)
-        found = turns({"theirs": (pycapnp, their_server, "unix")}, {"four deep": their_four_deep})
+        found = run_interleaved({"theirs": (pycapnp, their_server, "unix")}, {"four deep": their_four_deep})
         their_server.end()
         report.add("unix: the same on pycapnp", median(found["four deep"]["theirs"]) * 1e6, "µs")
         kept, Sizes.sequential = Sizes.sequential, 80
-        found = turns({"delayed": (ours, delay, "unix")}, measures, 3)
+        found = run_interleaved({"delayed": (ours, delay, "unix")}, measures, 3)
         Sizes.sequential = kept
         one, four = found["one call"]["delayed"], found["four deep"]["delayed"]
         report.add("5 ms of delay: one call", median(one) * 1e3, "ms")
@@ -582,7 +582,7 @@ def proxy(report, folder):
     server = Server("ours", folder)
     hop = Server("proxy", folder, server.port)
     try:
-        found = turns({"direct": (ours, server, "unix"), "one hop": (ours, hop, "unix")})
+        found = run_interleaved({"direct": (ours, server, "unix"), "one hop": (ours, hop, "unix")})
         for name, figures in found.items():
             report.add(f"one proxy hop, {name}", median(figures["one hop"]), "/s")
             report.add(f"one proxy hop / direct, {name}", ratio(figures, "one hop", "direct"), "times")
@@ -596,7 +596,7 @@ def membrane(report, folder):
     plain, wrapped = Server("ours", folder), Server("membrane", folder)
     try:
         measures = {name: MEASURES[name] for name in ("sequential calls/s", "1,000 in flight calls/s")}
-        found = turns(
+        found = run_interleaved(
             {"plain": (ours, plain, "unix"), "membrane": (ours, wrapped, "unix")}, measures, 2 * Sizes.rounds
         )
         for name, figures in found.items():

@@ -22,7 +22,7 @@ from wetware.errors import LocalError
 SOURCE = "print(sum(range(1000)))"
 EXPECTED = "499500"
 ROUNDS = 40
-AT_ONCE = 20
+CONCURRENCY = 20
 STANDBY = 4
 HOSTILE = 4
 EACH_RUNS = 40
@@ -112,12 +112,12 @@ async def hold(name):
     """Run many concurrent snippets of one variant, and print this process's peak memory."""
     if name == OTHER:
         kind = pyeryx()
-        await timed(kind, AT_ONCE)
-        await timed(kind, AT_ONCE)
+        await timed(kind, CONCURRENCY)
+        await timed(kind, CONCURRENCY)
     else:
         async with wetware.Node(standby=STANDBY if name == READY else 0) as node:
-            await timed(on(node), AT_ONCE)
-            await timed(on(node), AT_ONCE)
+            await timed(on(node), CONCURRENCY)
+            await timed(on(node), CONCURRENCY)
     status = Path("/proc/self/status").read_text()  # getrusage would include the parent's peak
     shares = Path("/proc/self/smaps_rollup").read_text()
     print(
@@ -162,15 +162,15 @@ async def neighbours(report, quick):
 
         alone, beside = [], []
         for _ in range(2):  # alternate
-            await asyncio.gather(*(friend(alone) for _ in range(AT_ONCE)))
+            await asyncio.gather(*(friend(alone) for _ in range(CONCURRENCY)))
             enemies = [asyncio.create_task(enemy(number)) for number in range(HOSTILE)]
-            await asyncio.gather(*(friend(beside) for _ in range(AT_ONCE)))
+            await asyncio.gather(*(friend(beside) for _ in range(CONCURRENCY)))
             for task in enemies:
                 task.cancel()
             await asyncio.gather(*enemies, return_exceptions=True)
-    report.add(f"{AT_ONCE} neighbours, p99 alone", percentile(alone, 0.99), "ms")
+    report.add(f"{CONCURRENCY} neighbours, p99 alone", percentile(alone, 0.99), "ms")
     ratio = percentile(beside, 0.99) / percentile(alone, 0.99)
-    report.add(f"{AT_ONCE} neighbours, p99 beside {HOSTILE} hostile ones", percentile(beside, 0.99), "ms")
+    report.add(f"{CONCURRENCY} neighbours, p99 beside {HOSTILE} hostile ones", percentile(beside, 0.99), "ms")
     report.add("neighbours, p99 beside hostile ones", ratio, "of that alone", "<= 2")
 
 
@@ -279,7 +279,7 @@ def main():
         return
     options = parse(__doc__, ["one", "many", "memory", "neighbours", "packages"])
     report = Report("snippets")
-    parts = {"one": (1, ROUNDS), "many": (AT_ONCE, ROUNDS // 8)}
+    parts = {"one": (1, ROUNDS), "many": (CONCURRENCY, ROUNDS // 8)}
     asyncio.run(speed(report, [parts[part] for part in options.parts if part in parts], options.quick))
     if "memory" in options.parts:
         memory(report)

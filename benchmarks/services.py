@@ -28,7 +28,7 @@ from pathlib import Path
 from report import Report, median, options
 from services_baselines import echo, nats, redis, web
 from wetware import RemoteNode, connect
-from wetware.bench.measuring import children, processor_time, ratio, run_interleaved_async
+from wetware.bench.measuring import children, cpu_time, ratio, run_interleaved_async
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.schema.http_capnp import Requester
@@ -36,7 +36,7 @@ from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.channels import Channel
 
 START = "from wetware.cli.main import main; main()"
-AT_ONCE = 32
+CONCURRENCY = 32
 
 
 class Thing(BytecodeCache_Server):
@@ -78,15 +78,15 @@ async def rate(call, count, at_once):
             await call(number)
             took.append(time.perf_counter() - began)
 
-    used, began = processor_time(pids), time.perf_counter()
+    used, began = cpu_time(pids), time.perf_counter()
     await asyncio.gather(*(one_after_the_other() for _ in range(at_once)))
-    seconds, work = time.perf_counter() - began, processor_time(pids) - used
+    seconds, work = time.perf_counter() - began, cpu_time(pids) - used
     return count / seconds, 1000 * median(took), 1e6 * work / count
 
 
 async def compare(report, what, ours, others, least, count, rounds):
     """Measure all variants alternately. `others` maps names to calls, and `least` is an empty call."""
-    for at_once, target in ((1, ">= 1"), (AT_ONCE, ">= 0.5")):
+    for at_once, target in ((1, ">= 1"), (CONCURRENCY, ">= 0.5")):
         ways = {name: partial(rate, call, count, at_once) for name, call in {"ours": ours, **others}.items()}
         if at_once == 1:
             ways["a message over TLS and back"] = partial(rate, least, count, 1)
@@ -134,7 +134,7 @@ async def of_calls(measure, there, _kept, provider, asks):
 
 
 async def of_channels(measure, there, kept, _provider, _asks):
-    channel = await Channel.make_at(there.session, bytes, AT_ONCE)
+    channel = await Channel.make_at(there.session, bytes, CONCURRENCY)
 
     async def hand_over(_):
         await asyncio.gather(channel.send(b"some value"), channel.receive())

@@ -141,7 +141,7 @@ async def echo():
         expected = PeerId.parse(peer.decode())
         transport = TlsTransport(raw, Tls(key).context(expected, server=False), server=False)
         await transport.handshake()
-        transport.set_protocol(heard := Heard())
+        transport.set_protocol(heard := DataSignal())
 
         async def ask(_):
             heard.answer = loop.create_future()
@@ -155,7 +155,7 @@ async def echo():
         await server.communicate()
 
 
-class Heard(asyncio.BufferedProtocol):
+class DataSignal(asyncio.BufferedProtocol):
     """Signals that data has arrived."""
 
     def __init__(self):

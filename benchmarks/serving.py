@@ -25,7 +25,7 @@ WW = [sys.executable, "-m", "wetware", "run", "--serve", "127.0.0.1:0"]
 UVICORN = "uvicorn"
 
 
-class Asker(asyncio.Protocol):
+class LoadConnection(asyncio.Protocol):
     """A connection that sends the next request as soon as it has a response."""
 
     def __init__(self, request, times, until):
@@ -73,7 +73,11 @@ async def load(port, path, connections, seconds):
     )
     began = time.perf_counter()
     askers = [
-        (await loop.create_connection(lambda: Asker(request, times, began + seconds), "127.0.0.1", port))[1]
+        (
+            await loop.create_connection(
+                lambda: LoadConnection(request, times, began + seconds), "127.0.0.1", port
+            )
+        )[1]
         for _ in range(connections)
     ]
     for asker in askers:

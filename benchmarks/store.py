@@ -28,8 +28,8 @@ ROOT = Path(__file__).resolve().parent.parent
 sys.path[:0] = [str(PACKAGE), str(ROOT / "benchmarks")]
 
 from etcd import BINARY, Etcd
-from peer_tools import go_client, left_out
-from wetware.bench.measuring import processor_time, ratio, run_interleaved_async
+from peer_tools import go_client, report_skipped
+from wetware.bench.measuring import cpu_time, ratio, run_interleaved_async
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import WetwareError
 from wetware.kv import Store
@@ -111,7 +111,7 @@ async def ask(pids, seconds, *command):
     Returns the responses per second, the p50 in milliseconds, and the CPU microseconds per response of the
     server processes `pids`.
     """
-    before = processor_time(pids)
+    before = cpu_time(pids)
     process = await asyncio.create_subprocess_exec(
         *map(str, command), str(seconds), stdout=asyncio.subprocess.PIPE
     )
@@ -119,10 +119,10 @@ async def ask(pids, seconds, *command):
     if process.returncode:
         raise RuntimeError(f"{command[1]}: the client has failed")
     rate, delay = map(float, out.split())
-    return rate, delay, (processor_time(pids) - before) / (rate * seconds) * 1e6
+    return rate, delay, (cpu_time(pids) - before) / (rate * seconds) * 1e6
 
 
-async def beside(report, quick):
+async def compare_with_etcd(report, quick):
     """Send each kind of request to the leaders of both groups alternately."""
     rounds, seconds = (3, 0.7) if quick else (9, 1.0)
     client = await asyncio.to_thread(go_client)
@@ -133,7 +133,7 @@ async def beside(report, quick):
         try:
             sides = {}
             if etcd is None:
-                left_out("etcd", "it is not on PATH (Debian: etcd-server)")
+                report_skipped("etcd", "it is not on PATH (Debian: etcd-server)")
             else:
                 await etcd.start()
                 address = f"127.0.0.1:{await etcd.leader()}"
@@ -198,7 +198,7 @@ async def large(report, quick):
         making.join()
         began, worked = time.perf_counter(), time.process_time()
         log = DurableLog.open(name)
-        engine = EmbeddedEngine(1, nobody, log=log)
+        engine = EmbeddedEngine(1, no_peer, log=log)
         await engine.start()
         assert (await engine.get([key(count - 1)]))[0]
         worked = time.process_time() - worked
@@ -207,7 +207,7 @@ async def large(report, quick):
         )
         size, most = memory()
         report.add(f"{count:,} keys: memory", size, "MiB", note=f"{most:,.0f} MiB during the start")
-        engine.node.member.log.grown(1 << 40)
+        engine.node.member.log.record_applied_bytes(1 << 40)
         before, began, waits = log.snapshot_index, time.perf_counter(), []
         while log.snapshot_index == before:
             at = time.perf_counter()
@@ -224,7 +224,7 @@ def fill(folder, count):
     sessions = Sessions().snapshot()
     head = struct.pack("<8sQ", b"wwstate\x01", len(sessions)) + sessions
     content = b"".join([head, *snapshot_parts(State(count, 0, {}, rows, (count, [])))])
-    engine = EmbeddedEngine(1, nobody, log=(log := DurableLog.open(folder)), founder=True, content=content)
+    engine = EmbeddedEngine(1, no_peer, log=(log := DurableLog.open(folder)), founder=True, content=content)
     assert engine.node.id == 1
     log.close()
 
@@ -233,7 +233,7 @@ def key(number):
     return f"key/{number:09}"
 
 
-async def nobody(_):
+async def no_peer(_):
     """Find no peer, because the group has one member."""
 
 
@@ -245,7 +245,7 @@ def memory():
 
 
 def main():
-    parts = {"beside": beside, "failover": failover, "large": large}
+    parts = {"beside": compare_with_etcd, "failover": failover, "large": large}
     chosen = parse(__doc__.splitlines()[0], list(parts))
     report = Report("Store")
     for part in chosen.parts:

@@ -21,7 +21,7 @@ import everything_capnp as ours
 
 import capnp
 from report import Report, median, options
-from wetware.bench.measuring import ratio, turns
+from wetware.bench.measuring import ratio, run_interleaved
 from wetware.capnp.generate.compiler import standard_imports
 from wetware.capnp.standard import rpc_capnp
 from wetware.capnp.wire.framing import Framer, frame, read_message
@@ -214,7 +214,7 @@ def main():
     for name, here, there, count in CASES:
         ways = {"ours": here} | ({} if there is None else {"pycapnp": there})
         seconds = {one: partial(timeit.timeit, way, number=count) for one, way in ways.items()}
-        found = turns(seconds, 3 if chosen.quick else 9)
+        found = run_interleaved(seconds, 3 if chosen.quick else 9)
         faster = ratio(found["pycapnp"], found["ours"]) if there is not None else None
         note = f"{faster:.2f} times as fast as pycapnp" if faster else ""
         report.add(name, median(found["ours"]) / count * 1e6, "µs", note=note, ratio=faster)

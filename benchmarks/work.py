@@ -33,7 +33,7 @@ WORKERS = 2 * (os.cpu_count() or 1)
 JOBS, ROUNDS = 400, 7
 OURS, APART, PLAIN = "jobs of a cluster", "Celery, a subprocess a task", "Celery, plain tasks"
 TIMEOUT_SECONDS = 60
-VISIBLE = 5
+VISIBILITY_TIMEOUT_SECONDS = 5
 """Seconds after which Redis redelivers a task to another worker."""
 TASKS = f"""
 import subprocess, sys, time
@@ -41,7 +41,7 @@ from celery import Celery
 app = Celery("tasks", broker="redis://127.0.0.1:PORT/0", backend="redis://127.0.0.1:PORT/0")
 app.conf.update(
     task_acks_late=True, worker_prefetch_multiplier=1, broker_connection_retry_on_startup=True,
-    broker_transport_options={{"visibility_timeout": {VISIBLE}}},
+    broker_transport_options={{"visibility_timeout": {VISIBILITY_TIMEOUT_SECONDS}}},
 )
 
 @app.task
@@ -66,7 +66,7 @@ def started(command, **more):
     return subprocess.Popen(command, start_new_session=True, stderr=subprocess.DEVNULL, **more)
 
 
-def processor_time(processes):
+def cpu_time(processes):
     """Return the CPU time of this process and of the others' process groups, including exited members."""
     groups, ticks = {process.pid for process in processes}, 0
     for stat in Path("/proc").glob("[0-9]*/stat"):
@@ -181,11 +181,11 @@ async def rates_of(client, celery, nodes, count, rounds, report):
     for turn in range(rounds + 1):
         for name, do in kinds.items():
             numbers = range(count if turn else 20)  # the first round is a warm-up
-            began, used = time.perf_counter(), processor_time(processes)
+            began, used = time.perf_counter(), cpu_time(processes)
             assert sorted(await do(numbers)) == [2 * number for number in numbers]
             if turn:
                 rates[name].append(count / (time.perf_counter() - began))
-                costs[name].append(1000 * (processor_time(processes) - used) / count)
+                costs[name].append(1000 * (cpu_time(processes) - used) / count)
     for name, values in rates.items():
         report.add(name, median(values), "jobs/s")
         report.add(f"{name}: processor time", median(costs[name]), "ms a job")
@@ -213,7 +213,10 @@ async def main():
                     taken = await asyncio.to_thread(after_a_killed_worker, celery, folder)
                     note = "given up" if taken >= TIMEOUT_SECONDS else ""
                     report.add(
-                        f"until work goes on: Celery, visibility timeout {VISIBLE} s", taken, "s", note=note
+                        f"until work goes on: Celery, visibility timeout {VISIBILITY_TIMEOUT_SECONDS} s",
+                        taken,
+                        "s",
+                        note=note,
                     )
         finally:
             celery.close()

@@ -34,7 +34,7 @@ IDLE = b"""(module
     (drop (call $poll (i32.const 0) (i32.const 64) (i32.const 1) (i32.const 128)))))"""
 
 
-def tell(*numbers):
+def emit_json(*numbers):
     print(json.dumps(numbers), flush=True)
 
 
@@ -60,7 +60,7 @@ async def timed(count, one):
         began = time.perf_counter()
         await one()
         times.append(time.perf_counter() - began)
-    tell(*figures(times))
+    emit_json(*figures(times))
 
 
 async def ours():
@@ -72,7 +72,7 @@ async def ours():
         async def spawn():
             await (await node.spawn(empty, stdout="null")).wait()
 
-        tell("up")
+        emit_json("up")
         async for what, count in lines():
             if what == "spawn":
                 await timed(count, spawn)
@@ -84,7 +84,7 @@ async def ours():
             children = [await node.spawn(idle, **quiet) for _ in range(count)]
             while any(child.info().state != "waiting" for child in children):
                 await asyncio.sleep(0.05)
-            tell((own_memory() - before) / count)
+            emit_json((own_memory() - before) / count)
             parent.kill()
             await parent.monitor()
 
@@ -101,7 +101,7 @@ async def cluster():
         first, other = fleet.start_many(2)
         directory = RuntimeDirectory(Path(fleet.env["WW_RUNTIME"]))
         async with connect([first.address], runtime=directory, key=ephemeral_key()) as client:
-            tell("up")
+            emit_json("up")
             async for what, count in lines():
                 node = await client.at(first.peer if what == "here" else other.peer)
                 if what == "watch":
@@ -111,7 +111,7 @@ async def cluster():
                     began = time.perf_counter()
                     other.send(9)
                     await watching
-                    tell((time.perf_counter() - began) * 1e6)
+                    emit_json((time.perf_counter() - began) * 1e6)
                     other = await asyncio.to_thread(fleet.start)
                     await asyncio.to_thread(fleet.meet, [first, other])
                     continue
@@ -132,12 +132,12 @@ async def system():
     async def posix_true():
         os.waitpid(os.posix_spawn("/bin/true", ["true"], {}), 0)
 
-    tell("up")
+    emit_json("up")
     async for what, count in lines():
         if what == "memory":
             sleepers = [subprocess.Popen(["sleep", "1000"]) for _ in range(count)]
             await asyncio.sleep(0.5)
-            tell(sum(own_memory(one.pid) for one in sleepers) / count)
+            emit_json(sum(own_memory(one.pid) for one in sleepers) / count)
             for one in sleepers:
                 one.kill()
                 one.wait()
@@ -158,7 +158,7 @@ async def nats_server(port):
 
     await link.subscribe("ping", cb=answer)
     await link.flush()
-    tell("up")
+    emit_json("up")
     await asyncio.to_thread(sys.stdin.read)
 
 
@@ -173,7 +173,7 @@ async def nats_client(port):
         )
 
     assert await ping(1) == 2
-    tell("up")
+    emit_json("up")
     async for _, count in lines():
         began = time.perf_counter()
         for n in range(count):
@@ -182,7 +182,7 @@ async def nats_client(port):
         began = time.perf_counter()
         for _ in range(4):
             await asyncio.gather(*(ping(n) for n in range(1000)))
-        tell(one, 4000 / (time.perf_counter() - began))
+        emit_json(one, 4000 / (time.perf_counter() - began))
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ async def end(node: asyncio.subprocess.Process) -> None:
     await node.communicate()
 
 
-async def runs_again(supervisor: Supervisor, name: str, but: object) -> None:
+async def wait_for_restart(supervisor: Supervisor, name: str, but: object) -> None:
     """Wait until a process other than `but` runs under this name."""
     while supervisor.running.get(name) in (None, but):  # noqa: ASYNC110 - short, and of no interest here
         await asyncio.sleep(0.05)
@@ -76,8 +76,8 @@ async def main() -> None:
             nodes[first_store.node.peer].send_signal(signal.SIGKILL)
             print("the node of store was killed")
 
-            await runs_again(supervisor, "store", but=first_store)
-            await runs_again(supervisor, "api", but=first_api)
+            await wait_for_restart(supervisor, "store", but=first_store)
+            await wait_for_restart(supervisor, "api", but=first_api)
             moved = store.process is not None and store.process.node.peer != first_store.node.peer
             print("store runs on another node" if moved else "store has not moved")
             print("api was started again after it")

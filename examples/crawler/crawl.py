@@ -20,7 +20,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from export import export
-from team import Job, Progress, Seat, build, fetch_results, follow, last_words, start
+from team import Job, Progress, WorkerLocation, build, fetch_results, follow, last_error_lines, start
 
 from wetware import connect
 from wetware.errors import BrokenError, WetwareError
@@ -28,10 +28,10 @@ from wetware.errors import BrokenError, WetwareError
 __all__ = ["ROOT", "Display", "attach", "begin"]
 
 ROOT = Path(__file__).resolve().parents[2]
-SEATS = "workers.json"
-_WIDE = 30
-_FINDING = 60.0
-_PAUSE = 2.0
+WORKERS_FILE = "workers.json"
+_BAR_WIDTH = 30
+_CONNECT_TIMEOUT_SECONDS = 60.0
+_PROGRESS_INTERVAL_SECONDS = 2.0
 """Seconds between progress lines if the output is not a terminal."""
 
 
@@ -44,19 +44,19 @@ class Display:
     def show(self, progress: Progress) -> None:
         """Display the progress."""
         if sys.stdout.isatty():
-            print(f"\r\x1b[K{in_words(progress)}", end="" if progress.left else "\n", flush=True)
+            print(f"\r\x1b[K{format_progress(progress)}", end="" if progress.left else "\n", flush=True)
         elif time.monotonic() >= self._next or not progress.left:
-            self._next = time.monotonic() + _PAUSE
-            print(in_words(progress), flush=True)
+            self._next = time.monotonic() + _PROGRESS_INTERVAL_SECONDS
+            print(format_progress(progress), flush=True)
 
 
-def in_words(progress: Progress) -> str:
+def format_progress(progress: Progress) -> str:
     """Format the progress as one line."""
     done = progress.known - progress.left
-    filled = _WIDE * done // max(progress.known, 1)
+    filled = _BAR_WIDTH * done // max(progress.known, 1)
     heard = [f"{place} {fetched}{' lost' * lost}" for place, fetched, lost in progress.workers if place]
     workers = ", ".join(heard) or "the workers begin"
-    return f"{'█' * filled:░<{_WIDE}} {done} of {progress.known} known pages: {workers}"
+    return f"{'█' * filled:░<{_BAR_WIDTH}} {done} of {progress.known} known pages: {workers}"
 
 
 async def begin(job: Job, workers: int, out: Path, peers: Sequence[str] = (), nodes: int = 1) -> str:
@@ -67,13 +67,15 @@ async def begin(job: Job, workers: int, out: Path, peers: Sequence[str] = (), no
     """
     program = build(ROOT / "build" / "crawler.pyz")
     async with connect(peers) as client:
-        end = time.monotonic() + _FINDING
+        end = time.monotonic() + _CONNECT_TIMEOUT_SECONDS
         while len(await client.nodes()) < nodes:
             if time.monotonic() > end:
-                raise BrokenError(f"the cluster has fewer than {nodes} nodes after {_FINDING:g} s")
+                raise BrokenError(
+                    f"the cluster has fewer than {nodes} nodes after {_CONNECT_TIMEOUT_SECONDS:g} s"
+                )
             await asyncio.sleep(0.05)
         seats = await start(client, program, job, workers)
-    (out / SEATS).write_text(json.dumps([asdict(seat) for seat in seats], indent=1), encoding="utf-8")
+    (out / WORKERS_FILE).write_text(json.dumps([asdict(seat) for seat in seats], indent=1), encoding="utf-8")
     return str(client.node)
 
 
@@ -82,7 +84,7 @@ async def attach(out: Path, shown: Callable[[Progress], object], peers: Sequence
 
     Fails over to another node if the connection is lost.
     """
-    seats = [Seat(**seat) for seat in json.loads((out / SEATS).read_text(encoding="utf-8"))]
+    seats = [WorkerLocation(**seat) for seat in json.loads((out / WORKERS_FILE).read_text(encoding="utf-8"))]
     last = None
     while True:
         async with connect(
@@ -95,7 +97,7 @@ async def attach(out: Path, shown: Callable[[Progress], object], peers: Sequence
                     last = progress
                 if await fetch_results(client, seats, out / "crawl.sqlite"):
                     return out / "crawl.sqlite"
-                told = await last_words(client, seats)
+                told = await last_error_lines(client, seats)
             except BrokenError:  # the connected node is lost: retry through another one
                 continue
         raise SystemExit(f"no worker has ended as it should; `ww logs PID@NODE` shows all of it:\n{told}")

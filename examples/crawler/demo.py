@@ -21,10 +21,10 @@ SITE: Final = Path(__file__).resolve().parents[1] / "site"
 sys.path.append(str(SITE))
 
 from export import export  # noqa: E402
-from pages import DOMAIN, Site, Truth  # noqa: E402
+from pages import DOMAIN, ExpectedResults, Site  # noqa: E402
 from pictures import draw  # noqa: E402
 from server import Server  # noqa: E402
-from team import VOLUME, WW, Job, Progress, build, have_interpreter  # noqa: E402
+from team import VOLUME, WW, Job, Progress, build, ensure_interpreter  # noqa: E402
 
 from crawl import ROOT, Display, attach, begin  # noqa: E402 - the site's modules stand in a folder of their own
 
@@ -70,7 +70,7 @@ class Killer:
             print(f"\nkill -9 {KILLED}")
 
 
-def judge(truth: Truth, server: Server, database: Path) -> bool:
+def check_results(truth: ExpectedResults, server: Server, database: Path) -> bool:
     """Compare the crawl's results with the site's actual pages."""
     with contextlib.closing(sqlite3.connect(database)) as results:
         found = {url for (url,) in results.execute("SELECT url FROM pages WHERE status = 200")}
@@ -97,11 +97,11 @@ async def main(pages: int, out: Path) -> bool:
             del os.environ[variable]  # ignore the settings for this user's other nodes
         os.environ |= {"WW_RUNTIME": str(folder / "run"), "WW_DATA": str(folder / "data")}
         program = build(ROOT / "build" / "crawler.pyz")
-        have_interpreter(program)
+        ensure_interpreter(program)
         server = await stack.enter_async_context(Server(site))
         nodes = await asyncio.gather(*(node(name, folder, server.grant) for name in NAMES))
         for process in nodes:
-            stack.push_async_callback(end, process)
+            stack.push_async_callback(stop_node, process)
         job = Job([site.root], DOMAIN, delay=0.0, tries=2, depth=DEPTH, seconds=5.0)
         await begin(job, len(NAMES), out, nodes=len(NAMES))
         killer = Killer(nodes[NAMES.index(KILLED)], len(truth.statuses))
@@ -109,10 +109,10 @@ async def main(pages: int, out: Path) -> bool:
     print(database, *export(database), *draw(database, killer.killed), sep="\n")
     used = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
     print(f"{sum(one.ru_utime + one.ru_stime for one in used):.0f} s of processor time, in all")
-    return judge(truth, server, database)
+    return check_results(truth, server, database)
 
 
-async def end(process: asyncio.subprocess.Process) -> None:
+async def stop_node(process: asyncio.subprocess.Process) -> None:
     """Stop a node."""
     with contextlib.suppress(ProcessLookupError):
         process.terminate()

@@ -24,12 +24,12 @@ text.killed { fill: #d00; stroke: #fff; stroke-width: 4; paint-order: stroke }
 path.killed { stroke: #d00; stroke-width: 2 }
 line { stroke: #bbb }
 """
-_LETTER: Final = 9
+_CHARACTER_WIDTH: Final = 9
 """An upper bound for the average width of a character, in pixels."""
 _ROW: Final = 22
 
 
-def _places(database: sqlite3.Connection) -> dict[str, str]:
+def _node_colours(database: sqlite3.Connection) -> dict[str, str]:
     """Return the colour of each node, by name."""
     names = [name for (name,) in database.execute("SELECT DISTINCT place FROM workers ORDER BY place")]
     return {name: _COLOURS[number % len(_COLOURS)] for number, name in enumerate(names)}
@@ -53,7 +53,7 @@ def _legend(title: str, entries: Mapping[str, str], width: int) -> tuple[int, li
     x, y = _ROW, 2 * _ROW
     parts = [f'<text x="{x - 6}" y="{_ROW}">{escape(title)}</text>']
     for text, colour in entries.items():
-        wide = 40 + _LETTER * len(text)
+        wide = 40 + _CHARACTER_WIDTH * len(text)
         if x > _ROW and x + wide > width:
             x, y = _ROW, y + _ROW
         parts.append(f'<circle cx="{x}" cy="{y}" r="6" fill="{colour}"/>')
@@ -77,7 +77,7 @@ SELECT pages.number, place, (
 
 def graph(database: sqlite3.Connection, size: int = 1000) -> str:
     """Draw each page in its node's colour, at a radius that depends on its link depth."""
-    colours = _places(database)
+    colours = _node_colours(database)
     places: dict[int, str] = {}
     below: dict[int | None, list[int]] = defaultdict(list)
     for number, place, parent in database.execute(_PAGES):
@@ -146,7 +146,7 @@ def timeline(database: sqlite3.Connection, killed: Mapping[str, float], width: i
         killed: the time of each kill in seconds since the epoch, by node name.
         width: the chart's width.
     """
-    colours = _places(database)
+    colours = _node_colours(database)
     rows = database.execute(
         "SELECT fetched_at, place FROM pages JOIN workers ON worker = workers.number ORDER BY fetched_at"
     ).fetchall()

@@ -23,19 +23,19 @@ __all__ = [
     "WW",
     "Job",
     "Progress",
-    "Seat",
+    "WorkerLocation",
     "build",
+    "ensure_interpreter",
     "fetch_results",
     "follow",
-    "have_interpreter",
-    "last_words",
+    "last_error_lines",
     "start",
 ]
 
 HERE: Final = Path(__file__).resolve().parent
 VOLUME: Final = "results"
 WW: Final = (sys.executable, "-c", "from wetware.cli.main import main; main()")
-FIRST_USE: Final = 600.0
+START_TIMEOUT_SECONDS: Final = 600.0
 """The timeout for starting a worker, in seconds. A node's first Python program builds the interpreter."""
 
 
@@ -53,7 +53,7 @@ class Job:
 
 
 @dataclass(frozen=True)
-class Seat:
+class WorkerLocation:
     """The location of one worker.
 
     Attributes:
@@ -97,21 +97,21 @@ def build(target: Path) -> Path:
     return target
 
 
-def have_interpreter(program: Path) -> None:
+def ensure_interpreter(program: Path) -> None:
     """Build the Python interpreter if this machine does not have it yet. `ww` reports the build."""
     subprocess.run([*WW, "run", str(program)], stdout=subprocess.DEVNULL, check=True)  # noqa: S603
 
 
 # --- starting ---
-async def start(client: ClusterClient, program: Path, job: Job, workers: int) -> list[Seat]:
+async def start(client: ClusterClient, program: Path, job: Job, workers: int) -> list[WorkerLocation]:
     """Start workers evenly across the nodes, and introduce them to each other."""
-    here = RemoteNode(client.session, timeout=FIRST_USE)
+    here = RemoteNode(client.session, timeout=START_TIMEOUT_SECONDS)
     records = [Candidate.of_record(record) for record in await client.nodes()]
     nodes = {record.peer: await here.dial(record.peer) or here for record in records}
     await asyncio.gather(*(node.prepare(program) for node in nodes.values()))
     crawl = time.strftime("%Y%m%d-%H%M%S")
 
-    async def place(number: int, at: Candidate) -> tuple[Seat, RemoteProcess, Worker]:
+    async def place(number: int, at: Candidate) -> tuple[WorkerLocation, RemoteProcess, Worker]:
         node = nodes[at.peer]
         name = next(iter(at.values("name")), at.peer[-6:])
         folder = f"crawl-{crawl}-{number}"
@@ -125,7 +125,7 @@ async def start(client: ClusterClient, program: Path, job: Job, workers: int) ->
             stderr="capture",
             detached=True,
         )
-        seat = Seat(number, name, at.peer, process.pid, folder)
+        seat = WorkerLocation(number, name, at.peer, process.pid, folder)
         return seat, process, await process.bootstrap(Worker)
 
     placed = await asyncio.gather(*(place(n, at) for n, at in enumerate(spread(records, workers), 1)))
@@ -160,7 +160,9 @@ async def _introduce(
 
 
 # --- watching ---
-async def follow(client: ClusterClient, seats: list[Seat], pause: float = 0.25) -> AsyncIterator[Progress]:
+async def follow(
+    client: ClusterClient, seats: list[WorkerLocation], pause: float = 0.25
+) -> AsyncIterator[Progress]:
     """Yield the progress periodically until all workers have ended. Any worker can report for all.
 
     Raises `BrokenError` if the connected node is lost; the caller must then reconnect.
@@ -180,20 +182,20 @@ async def follow(client: ClusterClient, seats: list[Seat], pause: float = 0.25) 
             await client.nodes()
 
 
-async def fetch_results(client: ClusterClient, seats: list[Seat], target: Path) -> bool:
+async def fetch_results(client: ClusterClient, seats: list[WorkerLocation], target: Path) -> bool:
     """Copy the database from a node that has a complete one. Return False if none has it yet."""
-    here = RemoteNode(client.session, timeout=FIRST_USE)
+    here = RemoteNode(client.session, timeout=START_TIMEOUT_SECONDS)
     for seat in seats:
         with contextlib.suppress(WetwareError):
             node = await here.dial(seat.peer) or here
             results = {"/results": (await _directory(node, seat.folder).read_only()).volume}
             reader = await node.spawn(HERE / "reader.py", dirs=results, stdout="pipe")
-            if _keep(target, await reader.stdout.read()):
+            if _save_database(target, await reader.stdout.read()):
                 return True
     return False
 
 
-async def last_words(client: ClusterClient, seats: list[Seat]) -> str:
+async def last_error_lines(client: ClusterClient, seats: list[WorkerLocation]) -> str:
     """Return the last stderr line of each worker, or the reason why it is unavailable."""
     here = RemoteNode(client.session)
     told = []
@@ -208,7 +210,7 @@ async def last_words(client: ClusterClient, seats: list[Seat]) -> str:
     return "\n".join(told)
 
 
-def _keep(path: Path, content: bytes) -> bool:
+def _save_database(path: Path, content: bytes) -> bool:
     """Write a database to `path`, and return whether its crawl is complete."""
     path.write_bytes(content)
     with contextlib.suppress(sqlite3.Error), contextlib.closing(sqlite3.connect(path)) as database:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from places import VOLUME, Place
+from places import VOLUME, ManagedNode
 from replica.replica_capnp import Replica
 from timeline import BUCKET, COUNTER, KILLED, NODE_KILLED, TIMEOUT_SECONDS, Timeline
 
@@ -32,7 +32,7 @@ NAMES = ("anna", "bert", "cleo")
 
 
 @dataclass
-class Seat:
+class ReplicaLocation:
     """One replica's location and capability.
 
     Attributes:
@@ -42,7 +42,7 @@ class Seat:
         replica: the capability that it provides, or None while it is not running.
     """
 
-    place: Place
+    place: ManagedNode
     member: int
     process: RemoteProcess | None = None
     replica: Replica | None = None
@@ -61,11 +61,11 @@ class Seat:
 class Group:
     """The replicas of one store."""
 
-    def __init__(self, seats: list[Seat]) -> None:
+    def __init__(self, seats: list[ReplicaLocation]) -> None:
         self.seats = seats
         self._introducing = asyncio.Lock()
 
-    async def start(self, seat: Seat) -> RemoteProcess:
+    async def start(self, seat: ReplicaLocation) -> RemoteProcess:
         """Start or restart a replica, and connect it to the others."""
         seat.replica = None
         node = await seat.place.up()
@@ -90,7 +90,7 @@ class Group:
             raise
         return process
 
-    async def whole(self) -> Seat:
+    async def whole(self) -> ReplicaLocation:
         """Wait until all replicas are running and follow one leader, and return the leader's seat."""
         while True:
             with contextlib.suppress(WetwareError):
@@ -105,7 +105,7 @@ class Group:
         return RaftClient([seat.client for seat in self.seats], attempt=2.0)
 
 
-async def introduce(seat: Seat, other: Seat) -> None:
+async def introduce(seat: ReplicaLocation, other: ReplicaLocation) -> None:
     """Give a replica a direct capability to another one, restricted to its own member id."""
     assert seat.replica is not None, "it was just started"
     assert other.process is not None, "it was started before"
@@ -114,7 +114,7 @@ async def introduce(seat: Seat, other: Seat) -> None:
     await seat.replica.meet(member=other.member, raft=known.peer(member=seat.member).raft)
 
 
-async def watch(seat: Seat, timeline: Timeline) -> None:
+async def watch(seat: ReplicaLocation, timeline: Timeline) -> None:
     """Poll a replica's role and record it in the timeline."""
     while True:
         with contextlib.suppress(WetwareError):
@@ -148,7 +148,7 @@ async def kill_all(group: Group, timeline: Timeline) -> None:
     await asyncio.gather(*(seat.place.start() for seat in group.seats))
 
 
-async def trouble(group: Group, timeline: Timeline, kills: int) -> None:
+async def inject_failures(group: Group, timeline: Timeline, kills: int) -> None:
     """Inject one failure after another, waiting for the group to recover in between."""
     for kill in itertools.islice(itertools.cycle((kill_process, kill_node, kill_all)), kills):
         await asyncio.sleep(1.2)
@@ -162,11 +162,11 @@ async def run(kills: int, clients: int) -> bool:
     """Run the scenario, print the report, and return whether the counter is correct."""
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        places = [Place(name, folder) for name in NAMES]
+        places = [ManagedNode(name, folder) for name in NAMES]
         for place in places:
             stack.push_async_callback(place.kill)
         await asyncio.gather(*(place.start() for place in places))
-        group = Group([Seat(place, member) for member, place in enumerate(places, 1)])
+        group = Group([ReplicaLocation(place, member) for member, place in enumerate(places, 1)])
         children = [Child(seat.place.name, partial(group.start, seat)) for seat in group.seats]
         async with Supervisor(children, intensity=20, period=60.0, backoff=Backoff(0.1, 1.0)):
             await group.whole()
@@ -175,7 +175,7 @@ async def run(kills: int, clients: int) -> bool:
             async with asyncio.TaskGroup() as tasks:
                 for _ in range(clients):
                     tasks.create_task(timeline.write(group.client()))
-                tasks.create_task(trouble(group, timeline, kills))
+                tasks.create_task(inject_failures(group, timeline, kills))
             for watcher in watchers:
                 watcher.cancel()
             counter = int(await group.client().get(COUNTER, timeout=TIMEOUT_SECONDS) or b"0")

@@ -14,10 +14,12 @@ from wetware.errors import BrokenError
 
 WW = (sys.executable, "-c", "from wetware.cli.main import main; main()")
 VOLUME = "replica"
-FIRST_USE = 600.0  # seconds; the first Python guest on a machine builds the interpreter, which takes a minute
+START_TIMEOUT_SECONDS = (
+    600.0  # seconds; the first Python guest on a machine builds the interpreter, which takes a minute
+)
 
 
-class Place:
+class ManagedNode:
     """A node that can be killed and restarted, and this program's connection to it.
 
     Attributes:
@@ -63,10 +65,10 @@ class Place:
         self._client = await self._connection.enter_async_context(
             connect([started["address"]], runtime=self._runtime, key=self._account, timeout=60.0)
         )
-        self._node = RemoteNode(self._client.session, timeout=FIRST_USE)
+        self._node = RemoteNode(self._client.session, timeout=START_TIMEOUT_SECONDS)
         self._runs.set()
 
-    async def knows(self, other: "Place") -> None:
+    async def knows(self, other: "ManagedNode") -> None:
         """Wait until this node has discovered another. Raises `BrokenError` if either is not running."""
         while self._client is None or all(  # noqa: ASYNC110 - a client is not told who joins
             record.peer != other.node.peer for record in await self._client.nodes()

@@ -89,7 +89,7 @@ async def watch(cluster: Cluster, timeline: Timeline, member: int) -> None:
         await asyncio.sleep(BUCKET / 4)
 
 
-async def trouble(cluster: Cluster, timeline: Timeline, kills: int) -> None:
+async def inject_failures(cluster: Cluster, timeline: Timeline, kills: int) -> None:
     """Kill and restart the leader `kills` times."""
     for _ in range(kills):
         await asyncio.sleep(1.2)
@@ -115,7 +115,7 @@ async def run(kills: int, clients: int) -> bool:
                 async with asyncio.TaskGroup() as tasks:
                     for _ in range(clients):
                         tasks.create_task(timeline.write(cluster.client()))
-                    tasks.create_task(trouble(cluster, timeline, kills))
+                    tasks.create_task(inject_failures(cluster, timeline, kills))
                 for watcher in watchers:
                     watcher.cancel()
                 counter = int(await cluster.client().get(COUNTER, timeout=TIMEOUT_SECONDS) or b"0")

@@ -64,7 +64,7 @@ def html(page: Page) -> str:
 
 def _anchor(choose: random.Random, base: str, page: str, link: str) -> str:
     """Return a link in a randomly chosen style."""
-    url = choose.choice(_ways(base, page, link))
+    url = choose.choice(_url_spellings(base, page, link))
     if choose.random() < 0.2:
         url += "#part-2"
     kind = choose.randrange(5)
@@ -79,7 +79,7 @@ def _anchor(choose: random.Random, base: str, page: str, link: str) -> str:
     return f'<a href="{escape(url)}" href="/the/second/does/not/count">go</a>'
 
 
-def _ways(base: str, page: str, link: str) -> list[str]:
+def _url_spellings(base: str, page: str, link: str) -> list[str]:
     """Return equivalent spellings of a URL, for a page whose base path is `base`."""
     to = urlsplit(link)
     rest = link.removeprefix(f"http://{to.netloc}")

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
-__all__ = ["CALENDAR", "DOMAIN", "Kind", "Page", "Site", "Truth"]
+__all__ = ["CALENDAR", "DOMAIN", "ExpectedResults", "Kind", "Page", "Site"]
 
 DOMAIN: Final = "site.test"
 ROOT: Final = f"http://www.{DOMAIN}/"
@@ -67,7 +67,7 @@ class Page:
 
 
 @dataclass(frozen=True, slots=True)
-class Truth:
+class ExpectedResults:
     """The results that a polite crawler must get.
 
     Attributes:
@@ -105,7 +105,7 @@ class Site:
             names.add("".join(self._random.choices(_SYLLABLES, k=3)))
         self.hosts = sorted(names - {"www"})
         self._grow(pages)
-        self._spoil(silent)
+        self._add_problem_pages(silent)
 
     # --- generation ---
     def _grow(self, count: int) -> None:
@@ -150,7 +150,7 @@ class Site:
         page = self._pages[url] = Page(url, kind, links or [])
         return page
 
-    def _spoil(self, silent: int) -> None:
+    def _add_problem_pages(self, silent: int) -> None:
         """Add the pages that cause trouble for crawlers, each linked from some other page."""
         choose = self._random
         good = list(self._pages.values())
@@ -200,9 +200,9 @@ class Site:
         return f"User-agent: *\nDisallow: {_PRIVATE}\nAllow: {_PRIVATE}open/\n"
 
     # --- expected results ---
-    def truth(self, depth: int) -> Truth:
+    def truth(self, depth: int) -> ExpectedResults:
         """Return what a crawler finds within `depth` links of the root."""
-        truth = Truth({}, set(), set())
+        truth = ExpectedResults({}, set(), set())
         distance = {ROOT: 0}
         waiting = deque([ROOT])
         while waiting:

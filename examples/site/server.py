@@ -20,7 +20,7 @@ from pages import DOMAIN, PARSED, Kind, Page, Site
 __all__ = ["Server"]
 
 _MIB: Final = 1 << 20
-_MOST_HEAD: Final = 32 << 10
+_MAX_HEAD_BYTES: Final = 32 << 10
 _REASONS: Final = {200: "OK", 301: "Moved Permanently", 404: "Not Found", 500: "Error", 503: "Busy"}
 
 
@@ -53,7 +53,7 @@ class Server:
         return f"*.{DOMAIN}=127.0.0.1:{self.port}"
 
     async def __aenter__(self) -> Self:
-        self._server = await asyncio.start_server(self._serve, "127.0.0.1", self.port, limit=_MOST_HEAD)
+        self._server = await asyncio.start_server(self._serve, "127.0.0.1", self.port, limit=_MAX_HEAD_BYTES)
         self.port = self._server.sockets[0].getsockname()[1]
         return self
 

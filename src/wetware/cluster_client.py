@@ -32,9 +32,9 @@ from wetware.base.backoff import ExponentialBackoff
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Vat
-from wetware.client.frozen_nodes import KEEP_ALIVE, cut_frozen
+from wetware.client.frozen_nodes import KEEP_ALIVE, disconnect_frozen_nodes
 from wetware.client.node_search import MAX_MEMBERS, NodeSearch
-from wetware.cluster.environment import DEFAULT_TIMEOUT, usual_namespace, usual_peers, usual_timeout
+from wetware.cluster.environment import DEFAULT_TIMEOUT, default_namespace, default_peers, default_timeout
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.net.addresses import Address, addresses_of
 from wetware.errors import BrokenError, ClosedError, NodeLostError, WetwareError
@@ -46,8 +46,8 @@ if TYPE_CHECKING:
 
     from wetware.capnp.rpc.vat import Connection
     from wetware.client.core.placement import Condition
-    from wetware.client.node_search import Reached
-    from wetware.client.reconnecting import NamedProcess
+    from wetware.client.node_search import NodeLogin
+    from wetware.client.reconnecting import ReconnectingProcess
     from wetware.client.remote import RemoteNode
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import NodeKey
@@ -99,7 +99,7 @@ class ClusterClient(RemoteWorkMethods):
         self.key = key
         self.connection = connection
         self._search: NodeSearch | None = None
-        self._others: dict[PeerId, Reached | None] = {}
+        self._others: dict[PeerId, NodeLogin | None] = {}
         self._connect_locks: defaultdict[PeerId, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._timeout = DEFAULT_TIMEOUT
         self._watching: asyncio.Task[None] | None = None
@@ -116,7 +116,7 @@ class ClusterClient(RemoteWorkMethods):
             handler=collected, selector=query.get("selector"), constraints=query.get("constraints", ())
         )
         if self._search is not None and not query:
-            self._search.learn(collected.records, address)
+            self._search.update_members(collected.records, address)
         return collected.records
 
     async def reached(self) -> RemoteNode:
@@ -165,9 +165,9 @@ class ClusterClient(RemoteWorkMethods):
                 self._others[peer] = known = None
                 with contextlib.suppress(WetwareError, TimeoutError):
                     async with asyncio.timeout(DIRECT_CONNECT_TIMEOUT):
-                        if not search.knows(peer):
+                        if not search.has_address(peer):
                             await self._nodes({})
-                        self._others[peer] = known = await search.reach(peer)
+                        self._others[peer] = known = await search.connect_to(peer)
         return None if known is None else RemoteNode(known.session)
 
     @renamed_keywords(each="per_node_concurrency")
@@ -178,10 +178,10 @@ class ClusterClient(RemoteWorkMethods):
             where: the conditions for a node, such as "gpu=yes" (see `placement.Condition`).
             per_node_concurrency: the maximum number of concurrent runs on one node; by default two per CPU.
         """
-        from wetware.client.failover import SeenByClient
+        from wetware.client.failover import ClientClusterView
         from wetware.pool.pool import Pool
 
-        return Pool(SeenByClient(self), where=where, per_node_concurrency=per_node_concurrency)
+        return Pool(ClientClusterView(self), where=where, per_node_concurrency=per_node_concurrency)
 
     @property
     def store(self) -> Store:
@@ -197,7 +197,7 @@ class ClusterClient(RemoteWorkMethods):
 
         return FailoverBlobs(self)
 
-    async def process(self, address: str) -> NamedProcess:
+    async def process(self, address: str) -> ReconnectingProcess:
         """Return a process by its address, `pid@peer id`. The handle survives a failover of this client.
 
         Raises:
@@ -255,7 +255,7 @@ class ClusterClient(RemoteWorkMethods):
         """Enable failover for the duration of the block."""
         self._search, self._timeout = search, timeout
         self._watching = asyncio.create_task(self._watch(), name="watch the node that is reached")
-        cutting = asyncio.create_task(cut_frozen(self), name="cut off frozen nodes")
+        cutting = asyncio.create_task(disconnect_frozen_nodes(self), name="cut off frozen nodes")
         try:
             yield
         finally:
@@ -291,7 +291,7 @@ class ClusterClient(RemoteWorkMethods):
         reached.append((self.node, self.session, self.connection))
         return {peer: (session, by) for peer, session, by in reached if not by.is_closed}
 
-    async def another(self, silent: PeerId) -> Reached | None:
+    async def another(self, silent: PeerId) -> NodeLogin | None:
         """Log in to any node except the unresponsive one. Return None if none is reached in time."""
         if self._search is not None:
             with contextlib.suppress(WetwareError):
@@ -339,8 +339,8 @@ async def connect(
         UnreachableError: no node was reached; the message lists the attempts.
         RemoteError: a node was reached, but rejects the account.
     """
-    found = addresses_of(peers) or (addresses_of(usual_peers()) if runtime is None else ())
-    ns, timeout = usual_namespace() if ns is None else ns, usual_timeout() if timeout is None else timeout
+    found = addresses_of(peers) or (addresses_of(default_peers()) if runtime is None else ())
+    ns, timeout = default_namespace() if ns is None else ns, default_timeout() if timeout is None else timeout
     async with Vat(options=_OPTIONS) as vat:
         search = NodeSearch(vat, found, ns, key, ring, runtime)
         session, node, address, connection = await search.find(timeout)

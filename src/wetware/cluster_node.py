@@ -31,14 +31,14 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.load import LOAD_KEY, PROCESSORS_KEY, coarse_load
 from wetware.cluster.core.messages import Joined, Left, Superseded
 from wetware.cluster.core.policy import Policy
-from wetware.cluster.environment import DEFAULT_NAMESPACE, usual_namespace
+from wetware.cluster.environment import DEFAULT_NAMESPACE, default_namespace
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address, addresses_of, parse_address
-from wetware.cluster.net.dialer import UnreachableError, why_silent
+from wetware.cluster.net.dialer import UnreachableError, diagnose_silent_address
 from wetware.cluster.net.discovery import Discovery
 from wetware.cluster.net.endpoint import Endpoint
-from wetware.cluster.net.gossip_codec import KeyVoice
+from wetware.cluster.net.gossip_codec import KeyGossipSigner
 from wetware.cluster.net.listener import Listener
 from wetware.cluster.net.membership import ADDRESS_KEY, Membership, events_of, has_nodes
 from wetware.cluster.net.multicast import MULTICAST, MULTICAST_V6, Group
@@ -60,7 +60,7 @@ from wetware.services.outbound.grants import AccountNetwork
 from wetware.services.pubsub.capabilities import PUBSUB, PubSub
 from wetware.services.pubsub.relay import RELAY, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
-from wetware.services.volumes import reserved
+from wetware.services.volumes import reserve_volume
 from wetware.spawn.spec import VOLUME
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey
     from wetware.cluster.net.membership import Event
     from wetware.cluster.net.runtime_directory import RuntimeDirectory
-    from wetware.cluster.net.secure_connection import Secured
+    from wetware.cluster.net.secure_connection import TlsConnection
     from wetware.host.guest_sessions import Guests
     from wetware.services.outbound.grants import HttpGrant, TcpGrant
 
@@ -170,7 +170,7 @@ class Cluster:
                 raise LocalError(f"invalid metadata {entry!r}: the prefix {RESERVED_META_PREFIX} is reserved")
             if entry.find("=") < 1:
                 raise LocalError(f"invalid metadata {entry!r}: use key=value")
-        ns = usual_namespace() if ns is None else ns
+        ns = default_namespace() if ns is None else ns
         if not ns or len(ns) > 64 or not ns.isprintable():
             raise LocalError(f"invalid namespace {ns[:80]!r}: use 1 to 64 printable characters")
         self.node = node
@@ -187,9 +187,9 @@ class Cluster:
         self.extras: dict[str, Callable[[PeerId], Client | Server]] = {
             PEERING: lambda account: self._sessions.peering(account),  # noqa: PLW0108 - `_sessions` is created below
             PUBSUB: self.pubsub.router,
-            CHANNELS: lambda account: node.guests.channels.maker(account),  # noqa: PLW0108 - `guests` exists once the node runs
+            CHANNELS: lambda account: node.guests.channels.factory_for(account),  # noqa: PLW0108 - `guests` exists once the node runs
             RELAY: lambda account: RelayServer(self._running.relays, account),
-            **self._network.makers(),
+            **self._network.factories(),
         }
         self._sessions = AccountSessions(
             lambda: node.guests,
@@ -222,7 +222,7 @@ class Cluster:
                 stack.callback(sock.close)
             for name, path in self._volumes.items():
                 away = () if directory is None else (directory.path,)
-                volume = stack.enter_context(reserved(name, path, away))
+                volume = stack.enter_context(reserve_volume(name, path, away))
                 self.extras[VOLUME + name] = _constant_factory(volume)
                 stack.callback(self.extras.pop, VOLUME + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
@@ -240,7 +240,7 @@ class Cluster:
             context = self._context()
             for extension in extensions:
                 await extension.open(context)
-            self._voice = voice = KeyVoice(
+            self._voice = voice = KeyGossipSigner(
                 self.key, server=self.server, host=self.host, meta=self._metadata()
             )
             membership = Membership(self.me, voice, ring, self.ns, *datagrams, settings=self._settings)
@@ -277,7 +277,9 @@ class Cluster:
                 explain=self._diagnose_peer,
             )
             if directory is not None:
-                entry = Entry(self.me, self._endpoint.told_to_clients(), os.getpid(), self.ns, time.time())
+                entry = Entry(
+                    self.me, self._endpoint.local_client_address(), os.getpid(), self.ns, time.time()
+                )
                 self._registration = directory.register(entry)
                 stack.callback(self._registration.close)
             task = asyncio.get_running_loop().create_task(self._refresh_periodically(), name="cluster upkeep")
@@ -318,7 +320,7 @@ class Cluster:
         for extension in reversed(self.node.guests.extensions):
             with errors_logged(extension, "finish_work"):
                 await extension.finish_work(grace)
-        self._running.listener.shut()
+        self._running.listener.stop_accepting()
         await self.node.drain()
 
     async def _refresh_periodically(self) -> None:
@@ -327,7 +329,7 @@ class Cluster:
             await asyncio.sleep(_REFRESH_INTERVAL_SECONDS)
             if self._registration is not None:
                 self._registration.refresh()
-            if self._keys.follow():
+            if self._keys.reload():
                 self._use_keys()
             self._voice.meta = self._metadata()
 
@@ -353,7 +355,7 @@ class Cluster:
 
     def use_policy(self, policy: Policy) -> None:
         """Switch to another policy. An account that loses a capability is revoked on this node."""
-        self._sessions.use_policy(policy, self.peers.cut)
+        self._sessions.use_policy(policy, self.peers.abort_connections)
 
     def _clear(self) -> None:
         self._parts = None
@@ -374,7 +376,7 @@ class Cluster:
     async def _diagnose_peer(self, address: Address) -> str:
         """Explain why a configured peer address does not respond, or return "" if it works."""
         parts = self._running
-        found = await why_silent(address, parts.listener.tls, parts.peers.ring, self.ns)
+        found = await diagnose_silent_address(address, parts.listener.tls, parts.peers.ring, self.ns)
         if isinstance(found, str):
             return found
         if found == self.me or found in parts.membership.core.table:
@@ -392,7 +394,7 @@ class Cluster:
 
     def _builtin_metadata(self) -> list[str]:
         """Return the built-in heartbeat fields: addresses, CPU count, and the fields of extensions."""
-        stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.told(self._static)]
+        stated = [f"{ADDRESS_KEY}={address}" for address in self._endpoint.advertised_addresses(self._static)]
         stated += [f"{PROCESSORS_KEY}={os.cpu_count() or 1}", f"ww.version={__version__}"]
         return [*stated, *(entry for each in self.node.guests.extensions for entry in each.metadata())]
 
@@ -475,7 +477,7 @@ class Cluster:
         return "looked for " + ", ".join(parts) if parts else "no discovery method is enabled: specify peers"
 
     # --- incoming connections ---
-    def _admit(self, secured: Secured) -> None:
+    def _admit(self, secured: TlsConnection) -> None:
         with contextlib.suppress(BrokenError, LimitError):  # already closed, or over the connection limit
             self._running.peers.admit(secured)
 
@@ -488,9 +490,9 @@ class Cluster:
 
     def _on_membership_event(self, event: Event) -> None:
         if isinstance(event, Joined):
-            self._running.relays.joined(event.peer)
+            self._running.relays.on_peer_joined(event.peer)
         elif isinstance(event, Left):
-            self._running.relays.gone(event.peer)
+            self._running.relays.on_peer_left(event.peer)
         if isinstance(event, Superseded):
             self.times_superseded = event.times
             # Being superseded once after a start means that the clock was behind. More often means a

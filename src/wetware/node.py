@@ -16,7 +16,7 @@ from wetware.errors import ClosedError, LocalError
 from wetware.host.executor import Executor
 from wetware.host.module_compiler import ModuleCompilers
 from wetware.host.process import Process
-from wetware.host.process_streams import Cleaner
+from wetware.host.process_streams import OutputFilterFactory
 from wetware.host.spawn_plan import NodeSpawnSpec, SpawnPlan, plan_of
 from wetware.spawn.arguments import check_arguments
 from wetware.spawn.process_info import ProcessInfo
@@ -144,7 +144,7 @@ class Node(WorkMethods):
         cache: bool = True,
         interpreted: bool = False,
         cache_dir: Path | None = None,
-        clean: Callable[[SharedOutput], Cleaner | None] | None = None,
+        clean: Callable[[SharedOutput], OutputFilterFactory | None] | None = None,
         standby: int = 0,
         compile_seconds: float | None = None,
         compile_memory: int | None = None,
@@ -298,7 +298,7 @@ class Node(WorkMethods):
         check_arguments(spec, NodeSpawnSpec)
         parent = spec.get("parent")
         if isinstance(parent, Process):
-            runs.check_own(parent)
+            runs.check_is_local(parent)
         # resolve it now: the parent may exit, and its pid be reused, before the spawn
         elif parent is not None:
             spec["parent"] = runs.find(parent) or parent
@@ -356,9 +356,9 @@ class Node(WorkMethods):
         Args:
             per_node_concurrency: the maximum number of concurrent runs; by default two per CPU.
         """
-        from wetware.pool.pool import OneNode, Pool
+        from wetware.pool.pool import Pool, SingleNode
 
-        return Pool(OneNode(self), per_node_concurrency=per_node_concurrency)
+        return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)
 
     async def prepare(self, *, packages: Sequence[str | Path] = (), imports: Sequence[str] = ()) -> None:
         """Prepare packages and imports, so that runs that use them start without delay.
@@ -465,14 +465,14 @@ class Node(WorkMethods):
     def _work_access(self) -> NodeAccess:
         from wetware.work.access import NodeAccess
 
-        return NodeAccess(self.features.kv.store.service, self.blobs, self.features.work.refusal)
+        return NodeAccess(self.features.kv.store.service, self.blobs, self.features.work.refusal_reason)
 
     @property
     def secrets(self) -> Secrets:
         """The secrets of the node's own account. Raises `LocalError` outside a cluster."""
         from wetware.work.secrets import Secrets
 
-        return Secrets.at(self.features.work.secrets.of(self._work_access().account))
+        return Secrets.at(self.features.work.secrets.for_account(self._work_access().account))
 
     @property
     def blobs(self) -> Blobs:

@@ -10,9 +10,9 @@ from tenant_cluster import TENANT, tenant_cluster
 
 from wetware.errors import LimitError, RemoteError
 from wetware.kv import named_blobs
-from wetware.services.blobs.core.access import UNCLAIMED, Hold
+from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.blobs.store import NAMED, BlobStore, NoBlobError
+from wetware.services.blobs.store import STORE_REFERENCE_LABEL, BlobStore, NoBlobError
 from wetware.work.node.account_node import AccountNode
 
 SHARED = 'grant = ["blobs", "jobs", "secrets", "store"]'
@@ -116,8 +116,10 @@ async def test_pin_from_an_earlier_version_is_assigned_an_owner(tmp_path, monkey
         ada, store = await cluster.login("ada"), await cluster.blob_store()
         await (await ada.client.jobs("q")).add({"a": ITEM}, delay="30 days")
         [cid] = store.cids()
-        (store.root / "pins" / cid.hex).write_text(json.dumps({"name": NAMED, "owner": "", "size": 1}))
-        assert store.holds.of(cid.hex) == [UNCLAIMED]
+        (store.root / "pins" / cid.hex).write_text(
+            json.dumps({"name": STORE_REFERENCE_LABEL, "owner": "", "size": 1})
+        )
+        assert store.holds.of(cid.hex) == [LEGACY_HOLD]
         await until(lambda: store.holds.of(cid.hex) == [Hold(ada.id, "named", private=True)])
 
 

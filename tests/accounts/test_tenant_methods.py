@@ -32,7 +32,7 @@ from wetware.schema.questions_capnp import Questions
 from wetware.schema.secrets_capnp import Secrets
 from wetware.schema.store_capnp import Store
 from wetware.services.blobs.local_files import scan
-from wetware.work.core.functions import FUNCTION, Function, functions_of
+from wetware.work.core.functions import FUNCTION_PREFIX, Function, functions_prefix
 
 MARK = "of-ada"
 FIELDS = {"view": View, "exec": Executor, "cap_store": VersionedStore, "accounts": Accounts}
@@ -275,7 +275,8 @@ async def create_objects(cluster, ada, tmp_path):
     KeptSessions(await cluster.blob_store(), ada.id).put(saved)
     asks = {"1": ["bob", MARK, 0.0], "2": ["ada", MARK, 0.0]}
     await node.work.put(
-        functions_of(ada.id).split("/", 2)[2] + FUNCTION + "f", Function(due=math.inf, asks=asks).content()
+        functions_prefix(ada.id).split("/", 2)[2] + FUNCTION_PREFIX + "f",
+        Function(due=math.inf, asks=asks).content(),
     )
     [question] = (await node.capability("questions", Questions).list()).questions
     live, ended = [await node.spawn(SLEEPER, args=[MARK], detached=True) for _ in range(2)]

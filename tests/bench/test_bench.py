@@ -13,11 +13,18 @@ import pytest
 
 from wetware.bench import guard
 from wetware.bench.languages import LANGUAGES, PROGRAMS, guests_are_current
-from wetware.bench.measuring import on_processors, percentile, processors, ratio, run_interleaved_async, turns
+from wetware.bench.measuring import (
+    available_cpus,
+    percentile,
+    pinned_to_cpus,
+    ratio,
+    run_interleaved,
+    run_interleaved_async,
+)
 from wetware.bench.native import KERNELS
 from wetware.bench.observed_node import Observer
 from wetware.bench.page import page
-from wetware.bench.results import Chart, Section, Table, shown
+from wetware.bench.results import Chart, Section, Table, format_cell
 from wetware.bench.thread_states import STATES, Threads
 from wetware.cli.app import run_command_line
 from wetware.node import Node
@@ -38,7 +45,7 @@ async def test_variants_alternate_and_every_second_round_is_reversed():
     async def coroutine():
         return 1
 
-    found = turns({"a": way("a"), "b": way("b")}, 3)
+    found = run_interleaved({"a": way("a"), "b": way("b")}, 3)
     assert "".join(order) == "abbaab"
     assert found == {"a": [1, 4, 5], "b": [2, 3, 6]}
     assert await run_interleaved_async({"a": coroutine}, 2) == {"a": [1, 1]}
@@ -51,10 +58,10 @@ def test_ratio_is_the_median_of_per_round_ratios():
 
 
 def test_cpu_affinity_is_restored():
-    before = processors()
-    with on_processors(1):
-        assert len(processors()) == 1
-    assert processors() == before
+    before = available_cpus()
+    with pinned_to_cpus(1):
+        assert len(available_cpus()) == 1
+    assert available_cpus() == before
 
 
 # --- the measured programs
@@ -108,7 +115,7 @@ def section():
 
 
 def test_numbers_are_rounded_to_significant_digits():
-    assert [shown(cell) for cell in (None, "x", 1234.5, 0.12345, 3.0, 45.678)] == [
+    assert [format_cell(cell) for cell in (None, "x", 1234.5, 0.12345, 3.0, 45.678)] == [
         "-",
         "x",
         "1,234",
@@ -171,7 +178,7 @@ def test_gil_waits_are_distinguished_from_lock_waits():
 
 def test_observer_reports_thread_names_and_locations(tmp_path):
     observer = Observer(tmp_path / "seen.json")
-    looking = threading.Thread(target=observer._look)
+    looking = threading.Thread(target=observer._sample)
     looking.start()
     looking.join()
     observer._write()
@@ -203,18 +210,18 @@ def test_observer_records_event_loop_callbacks(tmp_path, monkeypatch):
 
 
 async def test_no_performance_counter_exceeds_the_committed_baseline():
-    committed = json.loads(guard.COMMITTED.read_text()).get(guard.interpreter())
+    committed = json.loads(guard.BASELINE_PATH.read_text()).get(guard.interpreter_description())
     if committed is None:
-        pytest.skip(f"no counts were committed for Python {guard.interpreter()}")
-    found = await guard.counts(instructions=False, say=print)
+        pytest.skip(f"no counts were committed for Python {guard.interpreter_description()}")
+    found = await guard.measure_counts(instructions=False, say=print)
     assert found.keys() == committed.keys(), "python -m wetware.bench.guard commits new ones"
-    assert not guard.worse(found, committed), "if it is worth it: python -m wetware.bench.guard"
+    assert not guard.find_regressions(found, committed), "if it is worth it: python -m wetware.bench.guard"
 
 
 def test_guard_fails_above_ten_percent_regression():
     committed = {"call": {"bytes": 100.0, "steps": 1000.0}}
-    assert not guard.worse({"call": {"bytes": 110.0, "steps": 10.0, "new": 5.0}}, committed)
-    assert guard.worse({"call": {"bytes": 111.0}}, committed) == [
+    assert not guard.find_regressions({"call": {"bytes": 110.0, "steps": 10.0, "new": 5.0}}, committed)
+    assert guard.find_regressions({"call": {"bytes": 111.0}}, committed) == [
         "a call, one after the other: bytes 111, committed 100"
     ]
 

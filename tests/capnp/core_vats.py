@@ -2,7 +2,7 @@
 
 from collections import deque
 
-from wetware.capnp.rpc.core.agenda import Agenda
+from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.connection import promise
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.peer import Peer
@@ -44,7 +44,7 @@ class SimVat:
 
     def __init__(self, name):
         self.name = name
-        self.agenda = Agenda()
+        self.agenda = CallbackQueue()
         self.inbox = deque()
         self.dropped_objects = []
         self.links = {}

@@ -8,7 +8,7 @@ from wetware.capnp.rpc.core.handoff import Handoff
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.provisions import Provisions
 from wetware.capnp.rpc.delegations import Delegations
-from wetware.capnp.rpc.membrane import innermost
+from wetware.capnp.rpc.membrane import unwrap_membranes
 
 
 class SimTimer:
@@ -62,7 +62,7 @@ class HandoffVat(SimVat):
     allows_recipient = allows_giver
 
     def is_transferable(self, cap):
-        end = innermost(cap)
+        end = unwrap_membranes(cap)
         if isinstance(end, LocalCap):
             return not end.server.endswith("!")
         # as a node does for its guests, a vat stands in for its peers of level 1

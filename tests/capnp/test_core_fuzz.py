@@ -165,12 +165,12 @@ def handmade(chance, peer):
     elif kind == "resolve":
         encoder.resolve(promises(chance, core, live), descriptor())
     elif kind == "disembargo":
-        homes = [(n, None) for n in core.exports.entries if core.exports.points_home(n)]
+        homes = [(n, None) for n in core.exports.entries if core.exports.caller_hosted_descriptor(n)]
         homes += [
             (n, path)
             for n, entry in core.answers.entries.items()
             for path in paths[1:4]
-            if entry.returned and entry.points_home(path)
+            if entry.returned and entry.caller_hosted_descriptor(path)
         ]
         if homes or chance.random() < 0.1:
             encoder.disembargo(chance.choice(homes) if homes else target(), chance.randint(0, 5), reply=False)

@@ -7,7 +7,7 @@ from core_vats import INTERFACE, SimLink, SimVat, content
 from lab import Lab, as_echo, pair, until
 from lab_capnp import Echo
 
-from wetware.capnp.rpc.core.agenda import Agenda
+from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.exceptions import FailedError, OverloadedError
@@ -165,12 +165,12 @@ async def test_call_limit_is_enforced_through_the_public_api():
 )
 def test_connection_records_which_limit_a_message_exceeded(head, limit):
     """The connection's owner can distinguish an exceeded limit from a malformed message."""
-    peer = Peer(Agenda())
+    peer = Peer(CallbackQueue())
     peer.feed(head)
     assert isinstance(peer.connection.exceeded, LimitError)
     assert peer.connection.exceeded.limit == limit
     assert peer.connection.error is not None
-    garbled = Peer(Agenda())
+    garbled = Peer(CallbackQueue())
     garbled.feed(b"\0\0\0\0\1\0\0\0\3\3\3\3\3\3\3\3")
     assert garbled.connection.error is not None
     assert garbled.connection.exceeded is None
@@ -178,9 +178,9 @@ def test_connection_records_which_limit_a_message_exceeded(head, limit):
 
 def test_limit_violation_after_an_abort_does_not_replace_the_abort_error():
     """The abort waits for its turn when the rest comes, and is handled first."""
-    left = Peer(Agenda())
+    left = Peer(CallbackQueue())
     left.connection.abort(FailedError("enough"))
-    peer = Peer(Agenda())
+    peer = Peer(CallbackQueue())
     assert peer.feed(left.take_bytes(), 0)
     peer.feed(b"\0\0\0\0\xff\xff\xff\x3f")
     assert "enough" in str(peer.connection.error)

@@ -7,7 +7,7 @@ from core_vats import INTERFACE, SimLink, SimVat, content
 
 from wetware.capnp.rpc.core.encode import Encoder
 from wetware.capnp.rpc.core.peer import Peer
-from wetware.capnp.rpc.core.tables import Ids
+from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.trace import describe
 from wetware.capnp.rpc.exceptions import FailedError
 
@@ -19,10 +19,10 @@ def make_pair(**options):
 
 
 def test_ids_are_reused_only_after_they_are_released():
-    ids = Ids()
-    assert [ids.take() for _ in range(3)] == [0, 1, 2]
-    ids.give_back(1)
-    assert [ids.take() for _ in range(2)] == [1, 3]
+    ids = IdAllocator()
+    assert [ids.allocate() for _ in range(3)] == [0, 1, 2]
+    ids.free(1)
+    assert [ids.allocate() for _ in range(2)] == [1, 3]
 
 
 def test_import_received_again_before_its_release_stays_valid():

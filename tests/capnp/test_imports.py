@@ -71,4 +71,4 @@ def test_all_public_names_are_loaded_lazily():
         "from wetware.capnp import Vat, Membrane, CallError, vat; assert vat.Vat is Vat"
     )
     subprocess.run([sys.executable, "-c", code], check=True, env={"PYTHONPATH": str(ROOM.parent.parent)})
-    assert sorted(wetware.capnp.__all__) == sorted(wetware.capnp._ELSEWHERE)
+    assert sorted(wetware.capnp.__all__) == sorted(wetware.capnp._LAZY_EXPORTS)

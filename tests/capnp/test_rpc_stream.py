@@ -8,7 +8,7 @@ from lab_capnp import Echo
 
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import FailedError
-from wetware.capnp.rpc.stream import WINDOW, drained, set_window
+from wetware.capnp.rpc.stream import DEFAULT_WINDOW_BYTES, drained, set_window
 from wetware.errors import LocalError
 
 
@@ -41,7 +41,7 @@ async def test_bytes_in_flight_stay_within_the_window():
     await until(lambda: theirs.link.peer.connection.answers.running > 5)
     for _ in range(50):
         await asyncio.sleep(0)
-    assert WINDOW <= sent * 10_048 <= WINDOW + 2 * 10_048
+    assert DEFAULT_WINDOW_BYTES <= sent * 10_048 <= DEFAULT_WINDOW_BYTES + 2 * 10_048
     assert not task.done()
     lab.gate.set()
     await task
@@ -71,7 +71,7 @@ async def test_one_stream_does_not_wait_for_another():
     mine, _ = pair(slow)
     other, _ = pair(quick)
     one, two = mine.bootstrap(Echo), other.bootstrap(Echo)
-    stuck = asyncio.ensure_future(one.write(data=bytes(WINDOW + 1)))
+    stuck = asyncio.ensure_future(one.write(data=bytes(DEFAULT_WINDOW_BYTES + 1)))
     for _ in range(50):
         await two.write(data=bytes(10_000))
     await drained(two)
@@ -172,7 +172,7 @@ async def test_a_waiting_writer_can_be_cancelled():
     lab.gate = asyncio.Event()
     mine, _ = pair(lab)
     echo = mine.bootstrap(Echo)
-    task = asyncio.ensure_future(echo.write(data=bytes(WINDOW + 1)))
+    task = asyncio.ensure_future(echo.write(data=bytes(DEFAULT_WINDOW_BYTES + 1)))
     await asyncio.sleep(0)
     task.cancel()
     with pytest.raises(asyncio.CancelledError):

@@ -11,8 +11,8 @@ import pytest
 from lab import Lab, pair, tables, until
 from lab_capnp import Echo
 
-from wetware.capnp.client import at_once
-from wetware.capnp.rpc.core.agenda import Agenda
+from wetware.capnp.client import unbatched
+from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.exceptions import DisconnectedError, OverloadedError
@@ -201,14 +201,14 @@ async def test_call_can_be_written_before_the_loop_iteration_ends(tmp_path):
         mine.link.send = lambda pieces: (writes.append(len(pieces)), send(pieces))
         first = echo.ping(n=1)
         assert writes == []
-        now = at_once(echo)
+        now = unbatched(echo)
         second = now.ping(n=2)
         third = now.ping(n=3)
         assert len(writes) == 2, "the first waited for company, and went with the second"
         assert [(await call).n for call in (first, second, third)] == [2, 3, 4]
         assert len(writes) == 2
         assert now == echo
-        assert not at_once(Echo(None))
+        assert not unbatched(Echo(None))
 
 
 @contextlib.asynccontextmanager
@@ -374,7 +374,7 @@ async def serving(lab, tmp_path, options=QUICK):
 
 def conversation(calls, *, method=0, data=b"", n=1):
     """Return the bytes that a client sends: a bootstrap, then calls."""
-    peer = Peer(Agenda())
+    peer = Peer(CallbackQueue())
     root = peer.connection.bootstrap()
     keep = []
     for _ in range(calls):
@@ -592,20 +592,20 @@ async def test_undrained_pipe_fills_only_to_its_limit():
     connection, pipe = vat.pipe(put, lambda: None)
     data = conversation(400, method=1, data=bytes(8 << 10))
     at = 0
-    while at < len(data) and pipe.give(data[at : at + 4096]):
+    while at < len(data) and pipe.feed(data[at : at + 4096]):
         at += 4096
         await asyncio.sleep(0)
     assert at < len(data)
     assert 1 << 16 < pipe.waiting < 1 << 17
     assert 1 << 18 < connection.link.peer.held < (1 << 18) + (1 << 14)
-    # after `relieve`, it resumes where it stopped
+    # after `resume_sending`, it resumes where it stopped
     at += 4096
     while at < len(data) or pipe.waiting or connection.link.peer.held:
         room[0] = 2
-        pipe.relieve()
+        pipe.resume_sending()
         await asyncio.sleep(0)
-        if at < len(data) and pipe.open_to_read:
-            pipe.give(data[at : at + 4096])
+        if at < len(data) and pipe.accepts_input:
+            pipe.feed(data[at : at + 4096])
             at += 4096
     assert len(out) > 400 * (8 << 10)
     assert not connection.is_closed
@@ -624,19 +624,19 @@ async def test_full_pipe_delivers_its_buffered_bytes_when_closed():
     echo = there.bootstrap(Echo)
     first = echo.ping(n=1)
     await until(lambda: sent)
-    pipe.give(bytes(sent))
+    pipe.feed(bytes(sent))
     await until(lambda: out)
-    other.give(bytes(out))
+    other.feed(bytes(out))
     out.clear()
     assert (await first).n == 2
     sent.clear()
     second = echo.ping(n=2)
     await until(lambda: sent)
-    pipe.give(bytes(sent))
+    pipe.feed(bytes(sent))
     await until(lambda: pipe.waiting)
     assert not out
     await connection.close()
-    other.give(bytes(out))
+    other.feed(bytes(out))
     assert (await second).n == 3
 
 
@@ -644,7 +644,7 @@ async def test_guest_exit_cancels_its_calls():
     lab = Lab()
     vat = Vat(lab)
     _, pipe = vat.pipe(lambda _: True, lambda: None)
-    pipe.give(conversation(1, method=8))
+    pipe.feed(conversation(1, method=8))
     await lab.waiting.wait()
     pipe.end("the guest has ended")
     await until(lambda: lab.stops == 1)

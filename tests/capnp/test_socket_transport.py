@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from wetware.capnp.rpc.socket_transport import SocketTransport, take_over
+from wetware.capnp.rpc.socket_transport import SocketTransport, from_asyncio_transport
 
 
 class Told(asyncio.BufferedProtocol):
@@ -68,7 +68,7 @@ async def ours(sock, told):
 
 
 async def taken(sock, told):
-    transport = take_over(await asyncios(sock, asyncio.BufferedProtocol()))
+    transport = from_asyncio_transport(await asyncios(sock, asyncio.BufferedProtocol()))
     assert isinstance(transport, SocketTransport)
     transport.set_protocol(told)
     transport.resume_reading()
@@ -194,7 +194,7 @@ async def test_data_handed_over_from_another_protocol_is_delivered_first():
     mine, other = socket.socketpair()
     with other:
         transport = await ours(mine, Told())
-        transport.hand_on(b"x" * 3000)
+        transport.defer_to_next_protocol(b"x" * 3000)
         other.send(b"y")
         told = Told()
         transport.set_protocol(told)

@@ -4,12 +4,12 @@ from collections import deque
 
 import pytest
 
-from wetware.capnp.rpc.core.agenda import Agenda
-from wetware.capnp.rpc.turns import Turns
+from wetware.capnp.rpc.core.agenda import CallbackQueue
+from wetware.capnp.rpc.turns import WriteBatcher
 
 
 class Loop:
-    """The loop methods that `Turns` uses, plus a record of reported errors."""
+    """The loop methods that `WriteBatcher` uses, plus a record of reported errors."""
 
     def __init__(self):
         self._ready = deque()
@@ -71,28 +71,28 @@ def loop():
 
 @pytest.fixture
 def turns(loop):
-    return Turns(loop, Agenda(lambda: None))
+    return WriteBatcher(loop, CallbackQueue(lambda: None))
 
 
 def read(turns, *what):
     """Handle a read whose messages schedule these callbacks."""
     turns.reading = True
     for one in what:
-        turns.soon(one)
+        turns.call_soon(one)
     turns.reading = False
-    turns.settle()
+    turns.run_callbacks()
 
 
 def test_callbacks_scheduled_during_a_read_run_after_it_in_order(loop, turns):
     done = []
-    read(turns, lambda: done.append(1), lambda: (done.append(2), turns.soon(lambda: done.append(3))))
+    read(turns, lambda: done.append(1), lambda: (done.append(2), turns.call_soon(lambda: done.append(3))))
     assert done == [1, 2, 3]
     assert not loop._ready
 
 
 def test_callback_scheduled_outside_a_read_runs_in_the_next_iteration(loop, turns):
     done = []
-    turns.soon(lambda: done.append(1))
+    turns.call_soon(lambda: done.append(1))
     assert not done
     loop.turn()
     assert done == [1]
@@ -122,7 +122,7 @@ def last_read(turns, *ready):
     for one in ready:
         turns._loop.call_soon(one)
     turns.reading = False
-    turns.settle()
+    turns.run_callbacks()
 
 
 def test_tasks_woken_by_the_last_read_run_in_the_same_iteration(loop, turns):
@@ -147,7 +147,7 @@ def test_woken_tasks_are_left_to_the_loop_if_it_has_other_callbacks(loop, turns)
     loop.turn()
     assert done == ["another", "woken"]
     loop.call_soon(Handle(lambda: done.append("later")))
-    turns.settle()  # outside a read, it is unknown whether others are waiting
+    turns.run_callbacks()  # outside a read, it is unknown whether others are waiting
     assert done == ["another", "woken"]
 
 
@@ -168,7 +168,7 @@ def test_self_rescheduling_callback_does_not_starve_the_loop(loop, turns):
 
     def again():
         done.append(1)
-        turns.soon(again)
+        turns.call_soon(again)
 
     read(turns, again)
     assert 0 < len(done) < 100
@@ -197,7 +197,7 @@ def test_keyboard_interrupt_propagates_and_remaining_callbacks_run_later(loop, t
 
 def test_loop_without_a_visible_ready_queue_still_runs_callbacks():
     loop, done = Veiled(), []
-    turns = Turns(loop, Agenda(lambda: None))
+    turns = WriteBatcher(loop, CallbackQueue(lambda: None))
     read(turns, lambda: done.append(1))
     turns.write_soon(Connection(done))
     turns.flush_if_idle()
@@ -218,8 +218,8 @@ def test_writes_are_batched_once_per_iteration(loop, turns):
 
 def test_write_is_deferred_until_the_queued_callbacks_have_run(loop):
     done = []
-    agenda = Agenda(lambda: None)
-    turns = Turns(loop, agenda)
+    agenda = CallbackQueue(lambda: None)
+    turns = WriteBatcher(loop, agenda)
 
     def handle(_):
         turns.write_soon(Connection(done))

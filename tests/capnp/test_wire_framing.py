@@ -186,7 +186,7 @@ def test_random_data_survives_pack_and_unpack():
             out += b"".join(unpacker.feed(packed[at : at + size]))
             at += size
         assert out == data
-        assert unpacker.at_word
+        assert unpacker.at_word_boundary
 
 
 def test_truncated_packed_data_yields_a_prefix_or_raises():

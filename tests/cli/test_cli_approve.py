@@ -6,7 +6,7 @@ import json
 import pytest
 
 from wetware.cli.app import run_command_line
-from wetware.leashes.approvals.local import questions_here
+from wetware.leashes.approvals.local import local_approval_requests
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ async def test_approval_requests_are_listed_and_answered(ww):
         ("not today", "not today"),
         ('{"much": 3}', {"much": 3}),
     ):
-        waiting = asyncio.ensure_future(questions_here().ask("", "refund?\x1b[2J", by="shop.py"))
+        waiting = asyncio.ensure_future(local_approval_requests().ask("", "refund?\x1b[2J", by="shop.py"))
         await asyncio.sleep(0)
         while '"refund?' not in (told := (await ww("--json"))[1]):
             pass  # the control socket is not open yet

@@ -7,7 +7,7 @@ import sys
 from contextlib import AsyncExitStack
 
 import pytest
-from started_nodes import CAP, SOURCE, START, Started
+from started_nodes import CAP, SOURCE, START, StartedNode
 from web_server import WebServer
 
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -24,7 +24,7 @@ async def place(tmp_path):
 
         class Place:
             async def node(self):
-                node = await Started.start(tmp_path)
+                node = await StartedNode.start(tmp_path)
                 stack.push_async_callback(node.end)
                 reach = connect(
                     [node.address],

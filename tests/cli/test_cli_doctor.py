@@ -5,7 +5,7 @@ import json
 import pytest
 
 from wetware.cli import checks
-from wetware.cli.checks import CHECKS, Finding, examine
+from wetware.cli.checks import CHECKS, Finding, run_check
 from wetware.cli.doctor import Health
 from wetware.errors import LocalError
 
@@ -32,7 +32,7 @@ def test_working_machine_is_reported_as_healthy(ww, here):
 def test_key_readable_by_other_users_is_reported(ww, here):
     env = {"WW_RUNTIME": str(here / "run"), "WW_DATA": str(here / "data")}
     assert ww("cluster", "key", "create", env=env).returncode == 0
-    assert examine("keys").state == "ok"
+    assert run_check("keys").state == "ok"
     (here / "data" / "cluster.key").chmod(0o644)
     done = ww("doctor", env=env)
     assert done.returncode == 1
@@ -43,14 +43,14 @@ def test_key_readable_by_other_users_is_reported(ww, here):
 
 def test_key_directory_accessible_to_other_users_is_reported(here):
     (here / "data").chmod(0o755)
-    found = examine("keys")
+    found = run_check("keys")
     assert found.state == "wrong"
     assert f"chmod 700 {here / 'data'}" in found.found
 
 
 def test_runtime_directory_accessible_to_other_users_is_reported(here):
     (here / "run").chmod(0o777)
-    assert examine("network").state == "wrong"
+    assert run_check("network").state == "wrong"
 
 
 @pytest.mark.parametrize(
@@ -59,32 +59,32 @@ def test_runtime_directory_accessible_to_other_users_is_reported(here):
 )
 def test_insufficient_resource_is_reported_with_a_remedy(what, name, value, monkeypatch):
     monkeypatch.setattr(checks, name, value)
-    found = examine(what)
+    found = run_check(what)
     assert found.state == "wrong"
     assert found.todo
 
 
 def test_limited_address_space_is_reported_as_optional_with_a_remedy(monkeypatch):
-    assert "need no bounds checks" in examine("checks of memory").found
+    assert "need no bounds checks" in run_check("checks of memory").found
     monkeypatch.setattr("wetware.wasm.memories.has_addresses", lambda: False)
-    found = examine("checks of memory")
+    found = run_check("checks of memory")
     assert (found.state, found.todo.split()[0]) == ("missing", "ulimit")
 
 
 def test_low_open_file_limit_suggests_ulimit(monkeypatch):
-    monkeypatch.setattr("wetware.cli.loop_errors.raise_open_files", lambda: 256)
-    assert examine("open files").todo.startswith("ulimit")
+    monkeypatch.setattr("wetware.cli.loop_errors.raise_open_file_limit", lambda: 256)
+    assert run_check("open files").todo.startswith("ulimit")
 
 
 def test_clock_set_in_the_past_is_reported(monkeypatch):
     monkeypatch.setattr(checks.time, "time", lambda: 1.0)
-    assert examine("clock").state == "wrong"
+    assert run_check("clock").state == "wrong"
 
 
 def test_missing_compilers_do_not_fail_the_check(monkeypatch):
     monkeypatch.setattr("wetware.cli.toolchains.find_go", lambda: None)
     monkeypatch.setattr("wetware.cli.toolchains.find_zig", list)
-    found = [examine("Go"), examine("C and Zig")]
+    found = [run_check("Go"), run_check("C and Zig")]
     assert [each.state for each in found] == ["missing", "missing"]
     assert all(each.todo for each in found)
     assert Health(found).exit_code == 0
@@ -95,6 +95,6 @@ def test_exception_in_a_check_becomes_a_one_line_finding(monkeypatch):
         raise LocalError("it is\nbroken")
 
     monkeypatch.setitem(CHECKS, "engine", broken)
-    health = Health([examine("engine"), Finding("b", "ok", "fine")])
+    health = Health([run_check("engine"), Finding("b", "ok", "fine")])
     assert health.exit_code == 1
     assert health.blocks()[0].text.splitlines() == ["wrong    engine  it is broken", "ok       b       fine"]

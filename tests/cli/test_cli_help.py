@@ -8,7 +8,7 @@ import pytest
 
 from wetware import Limits
 from wetware.base.units import format_size, parse_size
-from wetware.cli.app import COMMANDS, TOPICS, app
+from wetware.cli.app import COMMANDS, HELP_SECTIONS, app
 from wetware.cli.options import limit_options
 
 
@@ -40,7 +40,7 @@ def test_every_help_text_has_a_valid_example(path):
 
 
 def test_every_command_is_listed_under_one_topic():
-    assert sorted(name for names in TOPICS.values() for name in names) == sorted(COMMANDS)
+    assert sorted(name for names in HELP_SECTIONS.values() for name in names) == sorted(COMMANDS)
     assert re.search(r"\nData:\n  kv +\w", ALL["ww"].get_help())
 
 

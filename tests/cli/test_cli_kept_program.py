@@ -6,7 +6,7 @@ import click
 import pytest
 from node_fleet import HELLO
 
-from wetware.cli.kept_program import cid_of
+from wetware.cli.program_by_cid import cid_of
 from wetware.wasm.loading.cid import Cid
 
 ABSENT = Cid.of(b"nobody has this")

@@ -6,7 +6,7 @@ from web_server import WebServer
 
 from wetware import Http
 from wetware.cli.command_error import CommandError
-from wetware.cli.leashing import apply_leash_file
+from wetware.cli.leash_file import apply_leash_file
 from wetware.errors import LocalError, WetwareError
 
 

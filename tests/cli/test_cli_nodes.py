@@ -27,7 +27,7 @@ from wetware.cli.nodes import (
 from wetware.cli.ps import Listing, in_tree_order
 from wetware.cli.render import show
 from wetware.cli.streams import MAX_LINE_BYTES, Destination
-from wetware.cli.top import CpuSample, process_subtree, shares
+from wetware.cli.top import CpuSample, compute_cpu_usage, process_subtree
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, NodeLost
 from wetware.spawn.process_info import ProcessInfo
@@ -84,7 +84,7 @@ ROWS = [
     ],
 )
 def test_node_is_found_by_name(name, tail):
-    assert find_node(name, ROWS).tail == tail
+    assert find_node(name, ROWS).id_suffix == tail
 
 
 @pytest.mark.parametrize("name", ["AAA", "bert", "12D3KooW", "0000"])
@@ -108,15 +108,19 @@ def test_short_names_resolve_to_their_own_node(tails):
     short = short_names(rows)
     for one in rows:
         name = short[one.peer]
-        assert one.tail.startswith(name)
-        others = [other for other in rows if other is not one and other.tail.startswith(name)]
-        assert all(one.tail == name for _ in others)  # an id that is a prefix of another is shown in full
+        assert one.id_suffix.startswith(name)
+        others = [other for other in rows if other is not one and other.id_suffix.startswith(name)]
+        assert all(
+            one.id_suffix == name for _ in others
+        )  # an id that is a prefix of another is shown in full
         assert find_node(name, rows) is one
 
 
 def test_meta_conditions_work_with_and_without_the_meta_prefix():
-    assert [r.tail for r in ROWS if matches_conditions(r, [parse_condition("gpu=yes")])] == ["AAAxyz"]
-    assert [r.tail for r in ROWS if matches_conditions(r, [parse_condition("meta=gpu=y*")])] == ["AAAxyz"]
+    assert [r.id_suffix for r in ROWS if matches_conditions(r, [parse_condition("gpu=yes")])] == ["AAAxyz"]
+    assert [r.id_suffix for r in ROWS if matches_conditions(r, [parse_condition("meta=gpu=y*")])] == [
+        "AAAxyz"
+    ]
     with pytest.raises(click.UsageError):
         parse_condition("gpu")
 
@@ -204,12 +208,12 @@ def test_cpu_share_is_computed_between_samples():
         ROWS[0].peer: [info(2, cpu=1.5), info(3, cpu=0.2, created=9.0)],  # pid 3 was reused
         ROWS[1].peer: [info(2, cpu=2.0)],
     }
-    found = [(u.row.tail, u.info.pid, u.share) for u in shares(ROWS, before, after, 2.0)]
+    found = [(u.row.id_suffix, u.info.pid, u.share) for u in compute_cpu_usage(ROWS, before, after, 2.0)]
     assert found == [("AAAxyz", 2, 1.0), ("AAAbcd", 2, 0.25), ("AAAbcd", 3, 0.1)]
 
 
 def test_top_text_has_a_summary_with_unreachable_nodes(capsys):
-    usages = shares(ROWS, {}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0)
+    usages = compute_cpu_usage(ROWS, {}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0)
     look = CpuSample(usages, short_names(ROWS), 3, [UnreachableNode(ROWS[2], "it hangs")])
     show(look, as_json=False)
     text = capsys.readouterr().out

@@ -9,7 +9,7 @@ from node_fleet import HELLO, SPIN
 from wetware.cli.nodes import NodeRow
 from wetware.cli.process_selection import KEYS, Filter, Template
 from wetware.cli.ps import process_json
-from wetware.cli.render import visible
+from wetware.cli.render import escape_controls
 from wetware.process.reasons import Exited
 from wetware.spawn.process_info import ProcessInfo
 from wetware.wasm.loading.cid import Cid
@@ -49,7 +49,7 @@ def test_filter_keys_match_the_json_keys():
     ],
 )
 def test_filter_selects_matching_processes(conditions, holds):
-    assert Filter(conditions).holds(facts(), ROW) is holds
+    assert Filter(conditions).matches(facts(), ROW) is holds
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_invalid_filter_is_a_usage_error(condition, says):
 def test_filter_on_exited_state_includes_ended_processes():
     assert Filter(["state=exited"]).wants_ended
     assert not Filter(["state=paused", "exit_code=0"]).wants_ended
-    assert Filter(["reason=exited*"]).holds(facts(reason=Exited(3)), ROW)
+    assert Filter(["reason=exited*"]).matches(facts(reason=Exited(3)), ROW)
 
 
 @pytest.mark.parametrize(
@@ -82,11 +82,13 @@ def test_filter_on_exited_state_includes_ended_processes():
     ],
 )
 def test_template_formats_process_fields(template, line):
-    assert Template(template).line(facts(), visible) == line
+    assert Template(template).line(facts(), escape_controls) == line
 
 
 def test_template_escapes_control_characters_in_arguments():
-    assert Template("{args}").line(facts(args=("a\nb\x1b[2J", "{pid}")), visible) == r"a\nb\x1b[2J {pid}"
+    assert (
+        Template("{args}").line(facts(args=("a\nb\x1b[2J", "{pid}")), escape_controls) == r"a\nb\x1b[2J {pid}"
+    )
 
 
 @pytest.mark.parametrize("template", ["{size}", "{}", "{pid.real}", "{pid:>9}", "{0}"])

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import pytest
 
 from wetware.cli import render
-from wetware.cli.results import Fields, Silent, Table, Text
+from wetware.cli.results import Fields, SilentResult, Table, Text
 
 
 @dataclass
@@ -100,7 +100,7 @@ def test_json_on_stderr_is_one_line(capsys):
 
 
 def test_empty_result_prints_nothing(capsys):
-    render.show(Silent(), as_json=False)
+    render.show(SilentResult(), as_json=False)
     assert capsys.readouterr() == ("", "")
 
 

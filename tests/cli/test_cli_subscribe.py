@@ -4,7 +4,7 @@ import asyncio
 import os
 import sys
 
-from started_nodes import CAP, SOURCE, START, Started
+from started_nodes import CAP, SOURCE, START, StartedNode
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -14,7 +14,7 @@ from wetware.services.pubsub.topic import join, router_of
 
 async def test_subscription_continues_after_its_node_is_lost(tmp_path):
     """Each message is published on the subscriber's node, because subscriptions can be slow to propagate."""
-    one, two = [await Started.start(tmp_path) for _ in range(2)]
+    one, two = [await StartedNode.start(tmp_path) for _ in range(2)]
     command = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", START, "cluster", "subscribe", "news", "--count", "2"),
         *("--peer", str(one.address)),

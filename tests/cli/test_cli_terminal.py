@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from wetware.cli.render import visible
+from wetware.cli.render import escape_controls
 from wetware.cli.terminal import MAX_SEQUENCE_LENGTH, EscapeFilter
 
 FORBIDDEN = re.compile(r"[\x00-\x07\x0b\x0c\x0e-\x1f\x7f-\x9f]")
@@ -109,10 +109,10 @@ def test_text_without_control_characters_is_unchanged(text, cut):
 
 @given(st.text())
 def test_visible_produces_one_printable_line(name):
-    text = visible(name)
+    text = escape_controls(name)
     assert not FORBIDDEN.search(text.replace("\n", ""))
     text.encode()  # any input can be encoded
 
 
 def test_visible_escapes_control_and_bidi_characters():
-    assert visible("a\x1b[2Jb\u202ec\udc80") == r"a\x1b[2Jb\u202ec\udc80"
+    assert escape_controls("a\x1b[2Jb\u202ec\udc80") == r"a\x1b[2Jb\u202ec\udc80"

@@ -13,19 +13,19 @@ from node_fleet import SPIN
 from wetware import Cluster, Node, connect, leash
 from wetware.base import plain_data
 from wetware.capnp.client import hook_of
-from wetware.cli.approve import of_cluster
+from wetware.cli.approve import cluster_approval_source
 from wetware.cli.fleet import Fleet
 from wetware.cli.http_server import HttpServer
 from wetware.cli.nodes import NodeRow
 from wetware.cli.ui import Page
-from wetware.cli.ui_programs import Programs
+from wetware.cli.ui_programs import ProgramViews
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.leashes.approvals.doors import Doors
+from wetware.leashes.approvals.control_sockets import ControlConnections
 from wetware.process.reasons import Exited
 from wetware.schema.host_object_capnp import HostObject
-from wetware.work.core.functions import Ended, Function
+from wetware.work.core.functions import Function, FunctionOutcome
 from wetware.work.results import pack
 
 TOKEN = "secret"
@@ -114,7 +114,7 @@ async def post(page, **fields):
 
 
 async def test_work_summary_counts_functions(page, client):
-    failed = Ended(pack(Exited(1), None, begun=1), 2e9)
+    failed = FunctionOutcome(pack(Exited(1), None, begun=1), 2e9)
     await (await client.reached()).work.put("functions/ended/f", failed.content())
     assert [row["state"] for row in (await ask(page, "/work"))[1]["work"]] == ["1 failed"]
 
@@ -169,8 +169,8 @@ async def test_approvals_only_page_accepts_answers_and_rejects_other_actions(
     work = (await client.reached()).work
     await work.put("functions/function/f", Function(due=math.inf, asks=asks, approvals=["1"]).content())
     process, hosts = await node.spawn(SPIN), []
-    async with Doors() as doors:
-        programs = Programs(doors, of_cluster(client))
+    async with ControlConnections() as doors:
+        programs = ProgramViews(doors, cluster_approval_source(client))
         routes = Page(Fleet(client, [], 60.0), TOKEN, hosts, programs, approvals_only=True)
         async with HttpServer(Address("127.0.0.1", 0), routes.answer) as server:
             hosts.append(f"127.0.0.1:{server.port}")
@@ -200,8 +200,8 @@ async def test_approval_requests_and_leashes_work_without_a_cluster(tmp_path, mo
     waiting = asyncio.ensure_future(HostObject(hook_of(held.client)).call(method="", arguments=b"[[],{}]"))
     hosts = []
     async with (
-        Doors() as doors,
-        HttpServer(Address("127.0.0.1", 0), Page(None, TOKEN, hosts, Programs(doors)).answer) as server,
+        ControlConnections() as doors,
+        HttpServer(Address("127.0.0.1", 0), Page(None, TOKEN, hosts, ProgramViews(doors)).answer) as server,
     ):
         hosts.append(f"127.0.0.1:{server.port}")
         page = f"http://{hosts[0]}"

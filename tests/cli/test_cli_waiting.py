@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from wetware.cli import waiting as module
-from wetware.cli.waiting import Waiting
+from wetware.cli.waiting import WaitIndicator
 
 CAP = 60
 
@@ -18,9 +18,9 @@ def shown(monkeypatch):
 
 
 def test_short_wait_prints_nothing(shown):
-    with Waiting():
+    with WaitIndicator():
         pass
-    with Waiting() as waiting:
+    with WaitIndicator() as waiting:
         waiting.begin("compiling", after=CAP)
     assert shown == []
 
@@ -29,7 +29,7 @@ def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
     monkeypatch.setattr(module, "LONG_WAIT_SECONDS", 0.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
-    with Waiting() as waiting:
+    with WaitIndicator() as waiting:
         waiting.begin("compiling")
         waiting.begin("compiling more")
         assert told.wait(CAP)
@@ -44,7 +44,7 @@ def test_failed_wait_raises_without_reporting_completion(shown, monkeypatch):
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
 
     def fail():
-        with Waiting() as waiting:
+        with WaitIndicator() as waiting:
             waiting.begin("compiling")
             assert told.wait(CAP)
             raise OSError("full")
@@ -58,8 +58,10 @@ def test_terminal_shows_a_clock_and_clears_it_afterwards(shown, monkeypatch):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
-    monkeypatch.setattr(module, "transient", lambda line: (clock.append(line), len(clock) > 2 and ran.set()))
-    with Waiting() as waiting:
+    monkeypatch.setattr(
+        module, "show_transient_line", lambda line: (clock.append(line), len(clock) > 2 and ran.set())
+    )
+    with WaitIndicator() as waiting:
         waiting.begin("compiling")
         assert ran.wait(CAP)
     assert set(clock[:-1]) == {"0 s"}
@@ -72,9 +74,9 @@ def test_clock_includes_progress(shown, monkeypatch, part, words):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
-    monkeypatch.setattr(module, "transient", lambda line: (clock.append(line), ran.set()))
+    monkeypatch.setattr(module, "show_transient_line", lambda line: (clock.append(line), ran.set()))
     monkeypatch.setattr(module.time, "monotonic", lambda: 5.0)
-    with Waiting() as waiting:
+    with WaitIndicator() as waiting:
         waiting.begin("compiling", progress=lambda: part)
         assert ran.wait(CAP)
     assert clock[0] == words

@@ -9,7 +9,7 @@ from tenant_cluster import tenant_cluster
 
 from wetware import RemoteNode
 from wetware.capnp.wire.framing import frame
-from wetware.cli.cluster_checks import CLUSTER_CHECKS, Survey
+from wetware.cli.cluster_checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.cli.fleet import Fleet
 from wetware.cli.health import ClusterHealth
 from wetware.cli.kv_members import Status
@@ -67,16 +67,18 @@ def test_only_the_selected_namespace_is_checked(ns, monkeypatch):
 
     running = SimpleNamespace(entries=lambda: [SimpleNamespace(ns="ww"), SimpleNamespace(ns="staging")])
     monkeypatch.setattr("wetware.cluster.net.runtime_directory.RuntimeDirectory", lambda: running)
-    monkeypatch.setattr(Survey, "_check", check)
+    monkeypatch.setattr(ClusterCheckRunner, "_check", check)
     absent = "missing", "no node of the namespace 'typo' runs here", "use --ns staging or --ns ww"
-    assert Survey({"ns": ns}).outcomes["work"] == (absent if ns == "typo" else ("wrong", ns, ""))
+    assert ClusterCheckRunner({"ns": ns}).outcomes["work"] == (absent if ns == "typo" else ("wrong", ns, ""))
 
 
 async def test_check_that_needs_a_grant_is_reported_as_missing_and_names_the_grant(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, ada='grant = ["questions"]') as cluster:
         client = (await cluster.login("ada")).client
-        monkeypatch.setattr("wetware.cli.joining.connected", lambda **_: contextlib.nullcontext(client))
-        outcomes = await Survey({"peers": ("node",), "timeout": 60.0})._check("ww")
+        monkeypatch.setattr(
+            "wetware.cli.connection_options.connected", lambda **_: contextlib.nullcontext(client)
+        )
+        outcomes = await ClusterCheckRunner({"peers": ("node",), "timeout": 60.0})._check("ww")
     assert [(state, "grant" in found) for state, found, _ in outcomes.values()] == [("missing", True)] * 4
     assert "'view'" in outcomes["node versions"][1]
 

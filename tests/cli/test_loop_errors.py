@@ -3,7 +3,7 @@
 import errno
 import resource
 
-from wetware.cli.loop_errors import REPEAT_INTERVAL_SECONDS, LoopErrorHandler, raise_open_files
+from wetware.cli.loop_errors import REPEAT_INTERVAL_SECONDS, LoopErrorHandler, raise_open_file_limit
 
 
 def test_repeated_errors_are_rate_limited_per_cause():
@@ -25,7 +25,7 @@ def test_open_file_limit_is_raised_to_the_hard_limit():
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(256, before[1]), before[1]))
-        assert raise_open_files() == before[1]
+        assert raise_open_file_limit() == before[1]
         assert resource.getrlimit(resource.RLIMIT_NOFILE) == (before[1], before[1])
     finally:
         resource.setrlimit(resource.RLIMIT_NOFILE, before)

@@ -17,7 +17,7 @@ def shown(monkeypatch):
     """Provide the lines shown on a fake terminal, and a manual clock."""
     lines, clock = [], [100.0]
     monkeypatch.setattr(progress, "sys", stderr(terminal=True))
-    monkeypatch.setattr(progress, "transient", lines.append)
+    monkeypatch.setattr(progress, "show_transient_line", lines.append)
     monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     return lines, clock
 

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from wetware.base.text import NotTextError, SavedStream, decoded, lines_of, pem, without_mark
+from wetware.base.text import BomDecoder, NotTextError, decoded, normalize_pem, numbered_lines, without_mark
 from wetware.cli.command_error import CommandError
 from wetware.cli.options import environment_file
 from wetware.cli.policy_file import PolicyFile
@@ -65,20 +65,20 @@ def test_python_encoding_declaration_is_honored():
 
 
 def test_comments_and_blank_lines_are_skipped():
-    assert lines_of("# a\n\n  one \n#b\ntwo") == [(3, "one"), (5, "two")]
+    assert numbered_lines("# a\n\n  one \n#b\ntwo") == [(3, "one"), (5, "two")]
 
 
 @pytest.mark.parametrize("name", sorted(SAVED.keys() - {"utf-16 without a mark"}))
 @pytest.mark.parametrize("size", [1, 3, 1000])
 def test_stream_is_decoded_in_chunks(name, size):
     """Only a BOM can identify the encoding of a stream."""
-    content, stream = SAVED[name]("rain\nsnow\n"), SavedStream()
+    content, stream = SAVED[name]("rain\nsnow\n"), BomDecoder()
     pieces = [stream.feed(content[at : at + size]) for at in range(0, len(content), size)]
     assert b"".join([*pieces, stream.feed(b"", final=True)]).replace(b"\r", b"") == b"rain\nsnow\n"
 
 
 def test_stream_without_a_bom_is_unchanged():
-    stream = SavedStream()
+    stream = BomDecoder()
     assert stream.feed(b"\x80\xff\r\n") == b"\x80\xff\r\n"
     assert without_mark(b"\0asm\1\0\0\0") == b"\0asm\1\0\0\0"
 
@@ -121,15 +121,15 @@ def test_key_files_are_read_in_any_text_encoding(save, tmp_path):
 def test_certificates_are_read_in_any_text_encoding(save):
     """OpenSSL reads PEM files as ASCII only, but text between the blocks may have any encoding."""
     text = "# für uns\n-----BEGIN CERTIFICATE-----\nTUlJQg==\n-----END CERTIFICATE-----\n"
-    assert pem(save(text), "it") == text.encode()
-    assert pem(text.replace("\n", "\r").encode("latin-1"), "it") == text.encode("latin-1")
+    assert normalize_pem(save(text), "it") == text.encode()
+    assert normalize_pem(text.replace("\n", "\r").encode("latin-1"), "it") == text.encode("latin-1")
 
 
 def test_non_pem_or_encrypted_certificate_is_rejected():
     with pytest.raises(NotTextError, match="it is not in PEM format"):
-        pem(b"0\x82\x01", "it")
+        normalize_pem(b"0\x82\x01", "it")
     with pytest.raises(NotTextError, match="it is protected by a password"):
-        pem(b"-----BEGIN ENCRYPTED PRIVATE KEY-----", "it")
+        normalize_pem(b"-----BEGIN ENCRYPTED PRIVATE KEY-----", "it")
 
 
 @saved

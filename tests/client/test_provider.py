@@ -58,7 +58,7 @@ class Nodes:
     def lose(self, peer, name):
         """Break the node's connection to the provider."""
         store = self.stores[peer]
-        store.lose(name, store.table.get(name)[0])
+        store.mark_lost(name, store.table.get(name)[0])
 
 
 class Reached:

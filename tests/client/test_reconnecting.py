@@ -124,7 +124,7 @@ async def test_client_connects_directly_and_falls_back_to_relaying(tmp_path, mon
             tries.append(str(peer))
             raise UnreachableError("allow both in the firewall")
 
-        monkeypatch.setattr(client._search, "reach", fails)
+        monkeypatch.setattr(client._search, "connect_to", fails)
         through = [await client.at(second.peer) for _ in range(2)]
         assert [(node.peer, node.through) for node in through] == [(second.peer, first.peer)] * 2
         assert tries == [second.peer]

@@ -378,7 +378,7 @@ async def test_run_cancelled_during_startup_leaves_no_process(there, here, monke
         await answered.wait()
         return False
 
-    monkeypatch.setattr(executor_capability, "_ends_soon", not_soon)
+    monkeypatch.setattr(executor_capability, "_wait_for_quick_exit", not_soon)
     starting = asyncio.ensure_future(there.spawn_run(SLEEP))
     await until(here.ps)
     starting.cancel()

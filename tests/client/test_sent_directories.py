@@ -14,7 +14,7 @@ from wetware.client.failover import Roaming, Seen
 from wetware.client.sent_directories import SentDirectory
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.errors import LocalError, RemoteError
-from wetware.services.volumes import reserved
+from wetware.services.volumes import reserve_volume
 
 LARGE = os.urandom(3_000_000)
 
@@ -53,20 +53,20 @@ async def test_remote_program_reads_an_uploaded_directory_read_only(tmp_path, da
 async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
     async with blob_nodes(tmp_path, 3) as world:
         nodes = [await world.client(number) for number in range(3)]
-        sent = await SentDirectory.of(data)
+        sent = await SentDirectory.from_path(data)
         read = []
         reads, sent.blob.read_pieces = (
             sent.blob.read_pieces,
             lambda *which: read.append(reads(*which)) or read[-1],
         )
-        assert [await sent.missing(node) for node in nodes] == [1, 1, 1]
+        assert [await sent.missing_fraction(node) for node in nodes] == [1, 1, 1]
         for node in nodes:
-            assert await sent.at(node)
+            assert await sent.send_to(node)
         assert sum(map(len, read)) == sent.blob.manifest.size
-        assert [await sent.missing(node) for node in nodes] == [0, 0, 0]
+        assert [await sent.missing_fraction(node) for node in nodes] == [0, 0, 0]
         (data / "a.txt").write_bytes(b"changed")
-        again = await SentDirectory.of(data)
-        assert await again.missing(nodes[0]) == 7 / again.blob.manifest.size
+        again = await SentDirectory.from_path(data)
+        assert await again.missing_fraction(nodes[0]) == 7 / again.blob.manifest.size
 
 
 async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):
@@ -77,11 +77,11 @@ async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, m
     large = write_files(tmp_path / "data", {"large": os.urandom(24_000_000)})
     async with blob_nodes(tmp_path, 3) as world:
         nodes = [await world.client(number) for number in range(3)]
-        sent = await SentDirectory.of(large)
+        sent = await SentDirectory.from_path(large)
         read = []
         reads = sent.blob.read_pieces
         sent.blob.read_pieces = lambda *which: read.append(reads(*which)) or read[-1]
-        assert all(await asyncio.gather(*(sent.at(node) for node in nodes)))
+        assert all(await asyncio.gather(*(sent.send_to(node) for node in nodes)))
         assert sum(map(len, read)) == sent.blob.manifest.size
 
 
@@ -89,9 +89,9 @@ async def test_unconnected_nodes_each_get_the_directory_from_the_client(tmp_path
     """The nodes cannot fetch from each other."""
     policy = Policy("allow", Grant(frozenset({"exec", "blobs"})))
     async with blob_nodes(tmp_path, 2, policy=policy) as world:
-        sent = await SentDirectory.of(data)
+        sent = await SentDirectory.from_path(data)
         for number in range(2):
-            assert await sent.at(await world.client(number))
+            assert await sent.send_to(await world.client(number))
             assert (await world.store(number)).cids() == [sent.blob.cid]
 
 
@@ -99,10 +99,10 @@ async def test_process_is_placed_on_the_node_that_has_its_files(tmp_path, data):
     async with blob_nodes(tmp_path, 3) as world:
         seen = Seen(await world.client())
         peers = [str(cluster.me) for cluster in world.clusters]
-        await (await SentDirectory.of(data)).at(await world.client(2))
+        await (await SentDirectory.from_path(data)).send_to(await world.client(2))
         process = await Roaming(seen, SLEEP, dirs=[Dir(data, "/data")])()
         assert process.node.peer == peers[2]
-        with reserved("kept", write_files(tmp_path / "kept", {})) as volume:
+        with reserve_volume("kept", write_files(tmp_path / "kept", {})) as volume:
             world.clusters[1].extras["volume:kept"] = lambda _: volume
             seen.forget(peers[1])
             process = await Roaming(seen, SLEEP, dirs={"/kept": "kept", "/data": data})()

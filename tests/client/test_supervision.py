@@ -93,7 +93,7 @@ class Life:
                 self.state[name] = "up"
                 self.do(self.core.started(name, self.now))
             case "time":
-                wakes = self.core.wakes_at
+                wakes = self.core.next_deadline
                 self.now = max(self.now, wakes if wakes is not None else self.now + self.rng.random())
                 self.do(self.core.advance(self.now))
 
@@ -128,7 +128,7 @@ def test_random_histories_satisfy_supervision_invariants(seed):
             elif starting:
                 life.state[starting[0]] = "up"
                 life.do(life.core.started(starting[0], life.now))
-            elif (wakes := life.core.wakes_at) is not None:
+            elif (wakes := life.core.next_deadline) is not None:
                 life.now = max(life.now, wakes)
                 life.do(life.core.advance(life.now))
             else:
@@ -172,7 +172,7 @@ def test_cost_is_linear_in_the_number_of_children(strategy):
         out = core.begin(0.0)
         while out:
             out = [more for start in out for more in core.started(start.name, 0.0)]
-        assert core.complete
+        assert core.all_running
         (stop,) = core.stop(1.0)
         while isinstance(stop, Stop):
             (stop,) = core.ended(stop.name, 1.0, normal=False, why="killed")

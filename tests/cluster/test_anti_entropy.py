@@ -34,7 +34,7 @@ def test_membership_digest_depends_only_on_current_members(members, chance):
 
 def test_digest_comparison_finds_the_buckets_that_differ():
     one, two = parts({1: 1, 2: 1, 70: 1}), parts({1: 1, 2: 2})
-    assert set(one.differing(two.hashes)) == {bucket_of(peer(2)), bucket_of(peer(70))}
-    assert one.differing(one.hashes) == []
+    assert set(one.differing_buckets(two.hashes)) == {bucket_of(peer(2)), bucket_of(peer(70))}
+    assert one.differing_buckets(one.hashes) == []
     assert one.size(bucket_of(peer(70))) == 1
     assert parts({}).hashes == (0,) * BUCKETS

@@ -15,14 +15,20 @@ from wetware.cluster.core.policy import Policy
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.envelope import EnvelopePurpose, open_envelope, seal
 from wetware.cluster.keys.identity import NodeKey, PeerId
-from wetware.cluster.net.gossip_codec import OBITUARY, KeyVoice, read_gossip, read_obituary, write_gossip
+from wetware.cluster.net.gossip_codec import (
+    OBITUARY,
+    KeyGossipSigner,
+    read_gossip,
+    read_obituary,
+    write_gossip,
+)
 from wetware.errors import InternalError, WetwareError
 
 KEY, OTHER, THIRD = (NodeKey(bytes([n]) * 32) for n in (1, 2, 3))
 USE = EnvelopePurpose("ww.test", b"\xde\xea")
 RING = KeyRing([ClusterKey(bytes(32))])
 CHANNEL = Channel(KEY.peer, OTHER.peer, bytes(32), bytes(32))
-VOICES = {key.peer: KeyVoice(key, server=1, host="h", meta=["a=b"]) for key in (KEY, OTHER, THIRD)}
+VOICES = {key.peer: KeyGossipSigner(key, server=1, host="h", meta=["a=b"]) for key in (KEY, OTHER, THIRD)}
 
 
 def core():

@@ -5,7 +5,7 @@ import pickle
 
 import pytest
 
-from wetware.cluster.keys.cluster_key import OVERHEAD, ClusterKey, KeyRing, SealError
+from wetware.cluster.keys.cluster_key import SEAL_OVERHEAD_BYTES, ClusterKey, KeyRing, SealError
 from wetware.errors import LocalError
 
 A, B = ClusterKey(bytes(range(32))), ClusterKey(bytes(range(1, 33)))
@@ -15,7 +15,7 @@ N1, N2 = bytes(24), bytes(range(24))
 def test_sealed_bytes_open_only_with_the_key():
     sealed = KeyRing([A]).seal("gossip", b"hello", N1)
     assert b"hello" not in sealed
-    assert len(sealed) == 5 + OVERHEAD
+    assert len(sealed) == 5 + SEAL_OVERHEAD_BYTES
     assert KeyRing([A]).open("gossip", sealed) == b"hello"
     with pytest.raises(SealError, match="another cluster"):
         KeyRing([B]).open("gossip", sealed)
@@ -96,8 +96,8 @@ def test_derived_keys_differ_by_purpose():
 
 def test_reply_uses_the_key_of_the_request():
     ring = KeyRing([A, B])
-    assert ring.like(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
-    assert ring.like(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)
+    assert ring.ring_for_sealed(KeyRing([B]).seal("gossip", b"x", N1)).keys == (B,)
+    assert ring.ring_for_sealed(KeyRing([A]).seal("gossip", b"x", N1)).keys == (A,)
     for foreign in (b"", b"\x01", KeyRing([ClusterKey(bytes(32))]).seal("gossip", b"x", N1)):
         with pytest.raises(SealError, match="another cluster"):
-            ring.like(foreign)
+            ring.ring_for_sealed(foreign)

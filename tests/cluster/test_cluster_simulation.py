@@ -4,7 +4,14 @@ import os
 import random
 
 import pytest
-from cluster_simulation import Recovered, Superseded, Suspected, World, full, peer_number
+from cluster_simulation import (
+    Recovered,
+    SimulatedCluster,
+    Superseded,
+    Suspected,
+    converged_cluster,
+    peer_number,
+)
 
 # The first fifty seeds, plus two that have found bugs.
 SEEDS = [int(os.environ["WW_SEED"])] if "WW_SEED" in os.environ else [*range(50), 152, 155]
@@ -15,7 +22,9 @@ def history(seed):
     """Put a small cluster through every kind of fault in turn."""
     chance = random.Random(seed)
     count = chance.randint(3, 12)
-    world = World(seed, loss=chance.choice([0.0, 0.02, 0.1]), delay=(0.001, chance.choice([0.01, 0.2])))
+    world = SimulatedCluster(
+        seed, loss=chance.choice([0.0, 0.02, 0.1]), delay=(0.001, chance.choice([0.01, 0.2]))
+    )
     peers = [world.start(number) for number in range(count)]
     joined = world.until(world.agree, 5)
 
@@ -29,7 +38,7 @@ def history(seed):
 
     # All nodes detect a death in time, and remove no other member. A lagging node gets more time.
     victim = chance.choice(peers[1:])
-    patience = world.patience()
+    patience = world.max_timeout_multiplier()
     world.crash(victim)
     died = world.until(world.agree, 5.0 * patience)
     others = set(world.nodes) - {victim}
@@ -42,7 +51,7 @@ def history(seed):
     world.until(world.agree, 5)
 
     # In a partition, each side sees only itself. After healing, all nodes see each other.
-    world.until(lambda: world.patience() == 1, 30)
+    world.until(lambda: world.max_timeout_multiplier() == 1, 30)
     world.run(15)  # until all nodes know that none is lagging
     chance.shuffle(peers)
     cut = chance.randint(1, count - 1)
@@ -84,7 +93,7 @@ def test_more_random_histories_converge(seed):
 
 def test_same_seed_replays_the_same_history():
     def play():
-        world = World(3, loss=0.1)
+        world = SimulatedCluster(3, loss=0.1)
         for number in range(5):
             world.start(number)
         world.run(20)
@@ -98,7 +107,7 @@ def test_same_seed_replays_the_same_history():
 @pytest.mark.parametrize("seed", range(5))
 def test_one_way_partition_removes_only_the_cut_off_node(seed):
     """One node receives nothing and removes all others. They may remove it, but not each other."""
-    world = World(seed)
+    world = SimulatedCluster(seed)
     peers = [world.start(number) for number in range(10)]
     world.until(world.agree, 5)
     deaf = peers[seed]
@@ -113,7 +122,7 @@ def test_one_way_partition_removes_only_the_cut_off_node(seed):
 @pytest.mark.parametrize("seed", range(5))
 def test_one_broken_link_removes_no_member(seed):
     """Two nodes cannot reach each other, and indirect probes through the others keep both alive."""
-    world = World(seed, loss=0.05)
+    world = SimulatedCluster(seed, loss=0.05)
     peers = [world.start(number) for number in range(6)]
     world.until(world.agree, 5)
     world.partition(peers[:1], peers[1:2], both=seed % 2 == 0)
@@ -126,7 +135,7 @@ def test_one_broken_link_removes_no_member(seed):
 
 def test_restart_with_a_clock_set_back_gets_a_higher_epoch():
     """After its clock jumped back, a node starts with an epoch below its previous one."""
-    world = World(1)
+    world = SimulatedCluster(1)
     peers = [world.start(number, epoch=1000) for number in range(5)]
     world.until(world.agree, 5)
     world.crash(peers[2])
@@ -139,7 +148,7 @@ def test_restart_with_a_clock_set_back_gets_a_higher_epoch():
 
 def test_simultaneous_stall_of_all_nodes_removes_no_member():
     """The machine that runs all nodes is suspended for an hour."""
-    world = World(2)
+    world = SimulatedCluster(2)
     peers = [world.start(number) for number in range(8)]
     world.until(world.agree, 5)
     for peer in peers:
@@ -150,7 +159,7 @@ def test_simultaneous_stall_of_all_nodes_removes_no_member():
 
 
 def test_long_stall_removes_the_node_until_it_recovers():
-    world = World(3)
+    world = SimulatedCluster(3)
     peers = [world.start(number) for number in range(5)]
     world.until(world.agree, 5)
     world.freeze(peers[1], 20)
@@ -162,7 +171,7 @@ def test_long_stall_removes_the_node_until_it_recovers():
 
 def test_stalls_below_the_threshold_remove_no_member():
     """Every node stalls repeatedly, for up to `dead_after - interval - tick`."""
-    world = World(4, loss=0.02)
+    world = SimulatedCluster(4, loss=0.02)
     peers = [world.start(number) for number in range(8)]
     world.until(world.agree, 5)
     chance = random.Random(4)
@@ -179,7 +188,7 @@ def test_stalls_below_the_threshold_remove_no_member():
 
 def overload(seed, count, cost, seconds):
     """Slow all nodes down so much that they cannot handle their normal gossip traffic."""
-    world = World(seed)
+    world = SimulatedCluster(seed)
     peers = [world.start(number) for number in range(count)]
     world.until(world.agree, 5)
     for peer in peers:
@@ -187,7 +196,7 @@ def overload(seed, count, cost, seconds):
     world.run(seconds)
     assert not world.removals(), world.drop_reasons()
     victim = world.random.choice(peers)
-    patience = world.patience()
+    patience = world.max_timeout_multiplier()
     assert patience > 1
     world.crash(victim)
     world.until(world.agree, 5 * patience**2)  # lagging nodes wait for other lagging nodes
@@ -195,7 +204,7 @@ def overload(seed, count, cost, seconds):
     for peer in world.nodes:
         world.slow(peer, 0.0)
     world.run(60)
-    assert world.patience() == 1
+    assert world.max_timeout_multiplier() == 1
     assert {event.peer for _, _, event in world.removals()} == {victim}
     world.crash(next(iter(world.nodes)))
     world.until(world.agree, 5)
@@ -215,7 +224,7 @@ def test_long_overload_removes_no_member(seed):
 
 def test_slow_node_gets_extra_time_without_delaying_failure_detection():
     """Only the slow node gets longer timeouts."""
-    world = World(8)
+    world = SimulatedCluster(8)
     peers = [world.start(number) for number in range(10)]
     world.until(world.agree, 5)
     world.slow(peers[3], 0.1)
@@ -228,7 +237,7 @@ def test_slow_node_gets_extra_time_without_delaying_failure_detection():
 
 
 def test_graceful_leave_spreads_quickly():
-    world = World(5)
+    world = SimulatedCluster(5)
     peers = [world.start(number) for number in range(12)]
     world.until(world.agree, 5)
     node = world.nodes[peers[3]]
@@ -241,7 +250,7 @@ def test_graceful_leave_spreads_quickly():
 
 def big(seed, count, seconds):
     """Measure a large cluster's message cost, and the time to spread a death and a join."""
-    world = full(seed, count, loss=0.01)
+    world = converged_cluster(seed, count, loss=0.01)
     world.run(2)
     world.sent.clear()
     started = world.now

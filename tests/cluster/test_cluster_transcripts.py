@@ -20,7 +20,7 @@ import os
 from pathlib import Path
 
 import pytest
-from cluster_simulation import World, peer_number
+from cluster_simulation import SimulatedCluster, peer_number
 
 from wetware.cluster.core.messages import Left, Superseded, Updated
 
@@ -42,7 +42,7 @@ class Player:
         return [peer_number(int(word)) for word in words.split(",")]
 
     def do_cluster(self, out, seed):
-        self.world = World(int(seed))
+        self.world = SimulatedCluster(int(seed))
 
     def do_start(self, out, number, epoch=None):
         self.world.start(int(number), epoch=epoch and int(epoch.partition("=")[2]))

@@ -10,8 +10,8 @@ from wetware.cluster.core.datagrams import (
     MAX_DATAGRAM,
     Datagrams,
     ReceivedDatagram,
+    ReplayWindow,
     TokenBucket,
-    Window,
 )
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
@@ -50,7 +50,7 @@ def test_hello_datagram_creates_no_state_and_its_reply_establishes_a_session():
     greeting = anna.greeting(nonce())
     heard = bert.receive(greeting)
     assert heard.reply
-    assert not bert.knows(ANNA)
+    assert not bert.has_session(ANNA)
     reply = bert.reply(heard, nonce())
     assert len(reply) == len(greeting) == HEADER_BYTES
     assert anna.receive(reply).met
@@ -77,7 +77,7 @@ def test_datagram_for_an_earlier_incarnation_is_not_delivered(pair):
         heard = other.receive(recorded)
         assert heard.reply
         assert not heard.message
-        assert not other.knows(ANNA)
+        assert not other.has_session(ANNA)
     # The reply gives the sender the current session, and its messages are accepted again.
     assert anna.receive(again.reply(again.receive(anna.message(BERT, b"x", nonce())), nonce())).met
     assert again.receive(anna.message(BERT, b"now", nonce())).message == b"now"
@@ -142,11 +142,11 @@ def test_corrupted_datagrams_are_dropped(pair):
 def test_replay_window_matches_an_unbounded_set():
     chance = random.Random(9)
     for _ in range(200):
-        window, seen, highest, counter = Window(), set(), 0, 0
+        window, seen, highest, counter = ReplayWindow(), set(), 0, 0
         for _ in range(200):
             counter = max(0, counter + chance.choice([1, 1, 1, 2, 50, -1, -3, -40, 2000, -1500]))
             highest = max(highest, counter)
-            fresh = window.take(counter)
+            fresh = window.accept(counter)
             if counter in seen or counter <= highest - 1024:
                 assert not fresh
             else:
@@ -155,10 +155,10 @@ def test_replay_window_matches_an_unbounded_set():
 
 
 def test_replay_window_handles_the_maximum_counter():
-    window = Window()
-    assert window.take((1 << 64) - 1)
-    assert not window.take(0)
-    assert not window.take((1 << 64) - 1)
+    window = ReplayWindow()
+    assert window.accept((1 << 64) - 1)
+    assert not window.accept(0)
+    assert not window.accept((1 << 64) - 1)
 
 
 def test_session_and_window_tables_are_bounded(monkeypatch):
@@ -172,8 +172,8 @@ def test_session_and_window_tables_are_bounded(monkeypatch):
 
 def test_rate_limiter_enforces_rate_and_burst():
     budget = TokenBucket(rate=2, burst=3)
-    assert [budget.take(0.0) for _ in range(4)] == [True, True, True, False]
-    assert budget.take(0.5)
-    assert not budget.take(0.6)
-    assert not budget.take(0.2)  # a clock that goes back adds no tokens
-    assert [budget.take(100.0) for _ in range(4)] == [True, True, True, False]
+    assert [budget.try_acquire(0.0) for _ in range(4)] == [True, True, True, False]
+    assert budget.try_acquire(0.5)
+    assert not budget.try_acquire(0.6)
+    assert not budget.try_acquire(0.2)  # a clock that goes back adds no tokens
+    assert [budget.try_acquire(100.0) for _ in range(4)] == [True, True, True, False]

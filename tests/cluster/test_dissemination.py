@@ -29,7 +29,7 @@ def told(messages):
 def test_membership_change_is_retransmitted_for_several_gossip_rounds():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(1, 5)), Tombstones(9)
     assert not rumours.is_due(1.0)
-    rumours.changed(beat(1, 5))
+    rumours.forward_change(beat(1, 5))
     for _ in range(URGENT_ROUNDS):
         assert rumours.is_due(1.0)
         assert told(rumours.round(table, tombstones, 1.0, at=1.0, gather=0.5)) == ([(A, 5, 1.0)], [])
@@ -39,7 +39,7 @@ def test_membership_change_is_retransmitted_for_several_gossip_rounds():
 def test_change_is_sent_with_the_latest_heartbeat():
     """A node that joined and has since sent a newer heartbeat is announced with the newer one."""
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
-    rumours.changed(beat(1, 5))
+    rumours.forward_change(beat(1, 5))
     table.upsert(beat(1, 6), 2.0)
     assert told(rumours.round(table, Tombstones(9), 2.5, at=2.5, gather=0.5)) == ([(A, 6, 0.5)], [])
 
@@ -47,9 +47,9 @@ def test_change_is_sent_with_the_latest_heartbeat():
 def test_plain_heartbeats_are_batched():
     rumours, table = Dissemination(0.0), heard(beat(1, 5), beat(2, 7))
     rumours.round(table, Tombstones(9), 1.0, at=1.0, gather=0.5)
-    rumours.renewed(Record(beat(1, 5), 1.0))
+    rumours.forward_renewal(Record(beat(1, 5), 1.0))
     assert not rumours.is_due(1.4)
-    rumours.renewed(Record(beat(2, 7), 1.25))
+    rumours.forward_renewal(Record(beat(2, 7), 1.25))
     table.upsert(beat(1, 6), 1.4)
     assert rumours.is_due(1.5)
     assert told(rumours.round(table, Tombstones(9), 1.5, at=1.5, gather=0.5)) == (
@@ -62,12 +62,12 @@ def test_plain_heartbeats_are_batched():
 def test_heartbeat_is_not_forwarded_twice():
     rumours = Dissemination(0.0)
     assert not rumours.has_forwarded(beat(1, 1))
-    rumours.renewed(Record(beat(1, 5), 0.0))
+    rumours.forward_renewal(Record(beat(1, 5), 0.0))
     assert rumours.has_forwarded(beat(1, 4))
     assert rumours.has_forwarded(beat(1, 5))
     assert not rumours.has_forwarded(beat(1, 6))
     assert not rumours.has_forwarded(beat(1, 1, epoch=2))
-    rumours.changed(beat(1, 1, epoch=2))
+    rumours.forward_change(beat(1, 1, epoch=2))
     assert rumours.has_forwarded(beat(1, 6))
     rumours.forget(A)
     assert not rumours.has_forwarded(beat(1, 1))
@@ -75,20 +75,20 @@ def test_heartbeat_is_not_forwarded_twice():
 
 def test_death_notice_is_repeated_until_refuted():
     rumours, table, tombstones = Dissemination(0.0), heard(beat(2)), Tombstones(9)
-    tombstones.bury(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
-    rumours.died(A)
+    tombstones.add_tombstone(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
+    rumours.forward_obituary(A)
     for _ in range(URGENT_ROUNDS):
         assert told(rumours.round(table, tombstones, 1.0, at=1.0, gather=0.5)) == ([], [A])
     assert not rumours.is_due(1.0)
-    rumours.died(A)
-    rumours.lives(A)
+    rumours.forward_obituary(A)
+    rumours.cancel_obituary(A)
     assert not rumours.is_due(1.0)
 
 
 def test_forgotten_node_is_not_gossiped():
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
-    rumours.changed(beat(1, 5))
-    rumours.renewed(Record(beat(1, 6), 0.0))
+    rumours.forward_change(beat(1, 5))
+    rumours.forward_renewal(Record(beat(1, 6), 0.0))
     rumours.forget(A)
     assert not rumours.is_due(9.0)
     assert rumours.round(table, Tombstones(9), 9.0, at=9.0, gather=0.5) == []

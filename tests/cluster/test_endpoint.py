@@ -36,12 +36,14 @@ async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypat
         ({socket.AF_INET: ["127.0.0.1"], socket.AF_INET6: []}, ["127.0.0.1"]),
     ):
         monkeypatch.setattr(module, "_interface_addresses", found.get)
-        assert [address.host for address in endpoint.told()] == told
+        assert [address.host for address in endpoint.advertised_addresses()] == told
     if endpoint.every_kind:
         monkeypatch.setattr(
             module, "_interface_addresses", {socket.AF_INET: [], socket.AF_INET6: ["fd00::1"]}.get
         )
-        assert [str(address) for address in endpoint.told()] == [f"[fd00::1]:{endpoint.address.port}"]
+        assert [str(address) for address in endpoint.advertised_addresses()] == [
+            f"[fd00::1]:{endpoint.address.port}"
+        ]
 
 
 async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, monkeypatch, caplog):
@@ -62,7 +64,7 @@ async def test_advertised_name_prefers_its_non_loopback_address(bound, monkeypat
 
     monkeypatch.setattr(module, "_addresses", addresses)
     endpoint = await bound(Address("127.0.0.1", 0), Address("anna", 5))
-    assert endpoint.told() == [Address("10.0.0.7", 5)]
+    assert endpoint.advertised_addresses() == [Address("10.0.0.7", 5)]
 
 
 def test_link_local_address_keeps_its_scope_id():
@@ -90,7 +92,7 @@ async def test_star_binds_all_addresses_and_ipv6_is_advertised_with_the_bound_po
     endpoint = await bound(parse_address("*:0"), parse_address("fd00:10:244::5", default_port=0))
     assert endpoint.address.is_wildcard
     assert endpoint.every_kind == (await bound(None)).every_kind
-    assert endpoint.told() == [Address("fd00:10:244::5", endpoint.address.port)]
+    assert endpoint.advertised_addresses() == [Address("fd00:10:244::5", endpoint.address.port)]
 
 
 async def test_own_ipv6_address_with_a_port_needs_brackets(bound, monkeypatch):

@@ -33,8 +33,8 @@ def test_new_heartbeat_clears_suspicion():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.advance(3)
-    assert detector.heard(A, 3.5, 3.5)
-    assert not detector.heard(A, 3.6, 3.6)  # it was no longer suspected
+    assert detector.record_heartbeat(A, 3.5, 3.5)
+    assert not detector.record_heartbeat(A, 3.6, 3.6)  # it was no longer suspected
     assert detector.suspects == frozenset()
     assert detector.advance(6) == TimeoutResults()
     assert detector.advance(6.2) == TimeoutResults(suspected=(A,))
@@ -44,12 +44,14 @@ def test_delayed_heartbeat_postpones_removal_but_the_node_stays_suspected():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.advance(2.6)
-    assert not detector.heard(A, 0.5, 3.0)  # an old heartbeat shortens the silence without ending it
+    assert not detector.record_heartbeat(
+        A, 0.5, 3.0
+    )  # an old heartbeat shortens the silence without ending it
     assert detector.suspects == {A}
     assert detector.advance(4.4) == TimeoutResults()
-    assert not detector.heard(A, 0.2, 4.4)
+    assert not detector.record_heartbeat(A, 0.2, 4.4)
     assert detector.advance(4.5) == TimeoutResults(dead=(A,))
-    assert not detector.heard(B, 5, 5)  # not watched
+    assert not detector.record_heartbeat(B, 5, 5)  # not watched
 
 
 def test_lost_connection_starts_suspicion():
@@ -82,17 +84,17 @@ def test_lagging_node_gets_longer_timeouts():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.watch(B, 0, lag=1)  # as reported in its heartbeat
-    assert detector.patience == 2
+    assert detector.max_timeout_multiplier == 2
     assert detector.advance(4.9) == TimeoutResults(suspected=(A,))
-    assert detector.heard(A, 4.9, 4.9, lag=3)
+    assert detector.record_heartbeat(A, 4.9, 4.9, lag=3)
     assert detector.advance(5.0) == TimeoutResults(suspected=(B,))
     assert detector.advance(8.0) == TimeoutResults(dead=(B,))
-    assert detector.patience == 4
+    assert detector.max_timeout_multiplier == 4
     assert detector.advance(14.8) == TimeoutResults()
     assert detector.suspect(A, 14.8)
     assert detector.advance(20.7) == TimeoutResults()
-    assert detector.heard(A, 20.7, 20.7)  # it is no longer lagging
-    assert detector.patience == 1
+    assert detector.record_heartbeat(A, 20.7, 20.7)  # it is no longer lagging
+    assert detector.max_timeout_multiplier == 1
     assert detector.advance(23.2) == TimeoutResults(suspected=(A,))
     assert detector.advance(24.7) == TimeoutResults(dead=(A,))
 
@@ -100,6 +102,6 @@ def test_lagging_node_gets_longer_timeouts():
 def test_lag_reported_in_a_delayed_heartbeat_still_extends_timeouts():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
-    assert not detector.heard(A, 0, 1, lag=2)
+    assert not detector.record_heartbeat(A, 0, 1, lag=2)
     assert detector.advance(7.4) == TimeoutResults()
     assert detector.advance(7.5) == TimeoutResults(suspected=(A,))

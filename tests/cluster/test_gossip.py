@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from cluster_simulation import Voice
+from cluster_simulation import FakeGossipSigner
 from heartbeats import beat, peer
 
 from wetware.cluster.core.anti_entropy import BUCKETS, MAX_MEMBERS_PER_MESSAGE
@@ -30,7 +30,7 @@ ME = peer(50)
 
 
 def core(*others, epoch=1, **options):
-    made = Gossip(ME, Voice(ME), epoch, random.Random(1), 0.0, **options)
+    made = Gossip(ME, FakeGossipSigner(ME), epoch, random.Random(1), 0.0, **options)
     made.advance(0.0)
     for other in others:
         made.receive(peer(other), News(((beat(other, 5), 0.0),)), 0.0)

@@ -5,15 +5,15 @@ import random
 import pytest
 
 from wetware.cluster.core.handshake import (
-    ANSWER_BYTES,
     CHALLENGE_BYTES,
     HELLO_BYTES,
-    End,
+    REPLY_BYTES,
     HandshakeError,
-    answer,
-    hello,
-    open_answer,
+    PeerIdentity,
     open_hello,
+    open_reply,
+    seal_hello,
+    seal_reply,
 )
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.identity import NodeKey
@@ -26,20 +26,20 @@ NONCE = b"n" * 24
 
 
 def said_hello(ring=RING, ns="ww", challenge=CHALLENGE, me=ANNA):
-    return hello(ring, ns, challenge, MINE, End(me, 7), NONCE)
+    return seal_hello(ring, ns, challenge, MINE, PeerIdentity(me, 7), NONCE)
 
 
 def answered(ring=RING, ns="ww", challenge=MINE, me=BERT, peer=ANNA):
-    return answer(ring, ns, challenge, End(me, 8), peer, NONCE)
+    return seal_reply(ring, ns, challenge, PeerIdentity(me, 8), peer, NONCE)
 
 
 def test_handshake_identifies_both_ends():
     said = said_hello()
     assert len(said) == HELLO_BYTES
-    assert open_hello(RING, "ww", CHALLENGE, said) == (End(ANNA, 7), MINE)
+    assert open_hello(RING, "ww", CHALLENGE, said) == (PeerIdentity(ANNA, 7), MINE)
     reply = answered()
-    assert len(reply) == ANSWER_BYTES
-    assert open_answer(RING, "ww", MINE, ANNA, reply) == End(BERT, 8)
+    assert len(reply) == REPLY_BYTES
+    assert open_reply(RING, "ww", MINE, ANNA, reply) == PeerIdentity(BERT, 8)
 
 
 def test_an_unauthenticated_peer_learns_nothing():
@@ -61,9 +61,9 @@ def test_relayed_hello_does_not_admit_the_relay():
     who, challenge = open_hello(RING, "ww", CHALLENGE, said_hello())
     assert who.peer == ANNA  # not the attacker that relayed it
     reply = answered(challenge=challenge, peer=who.peer)
-    assert open_answer(RING, "ww", MINE, ANNA, reply).peer == BERT
+    assert open_reply(RING, "ww", MINE, ANNA, reply).peer == BERT
     with pytest.raises(HandshakeError, match="does not match the hello"):
-        open_answer(RING, "ww", MINE, ROGUE, reply)
+        open_reply(RING, "ww", MINE, ROGUE, reply)
 
 
 def test_reflected_message_is_rejected():
@@ -71,12 +71,12 @@ def test_reflected_message_is_rejected():
     with pytest.raises(HandshakeError):
         open_hello(RING, "ww", MINE, answered())
     with pytest.raises(HandshakeError):
-        open_answer(RING, "ww", CHALLENGE, ANNA, said_hello())
+        open_reply(RING, "ww", CHALLENGE, ANNA, said_hello())
 
 
 def test_replayed_answer_is_rejected():
     with pytest.raises(HandshakeError, match="does not match the hello"):
-        open_answer(RING, "ww", b"d" * CHALLENGE_BYTES, ANNA, answered())
+        open_reply(RING, "ww", b"d" * CHALLENGE_BYTES, ANNA, answered())
 
 
 def test_random_bytes_raise_handshake_error():
@@ -90,4 +90,4 @@ def test_random_bytes_raise_handshake_error():
         with pytest.raises(HandshakeError):
             open_hello(RING, "ww", CHALLENGE, bytes(said))
         with pytest.raises(HandshakeError):
-            open_answer(RING, "ww", MINE, ANNA, bytes(said))
+            open_reply(RING, "ww", MINE, ANNA, bytes(said))

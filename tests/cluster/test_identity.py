@@ -57,7 +57,7 @@ def test_peer_ids_match_known_vectors():
     key = NodeKey(bytes.fromhex(SPEC_PRIVATE)[4:36])
     assert key.peer.encoded_key.hex() == SPEC_PUBLIC
     assert key.peer.binary.hex() == "0024" + SPEC_PUBLIC
-    assert PeerId.of_encoded_key(bytes.fromhex(SPEC_PUBLIC)) == key.peer
+    assert PeerId.from_encoded_key(bytes.fromhex(SPEC_PUBLIC)) == key.peer
     for text in PUBLISHED:
         peer = PeerId.parse(text)
         assert str(peer) == text
@@ -112,7 +112,7 @@ def test_signature_is_bound_to_its_domain():
 
 def test_invalid_public_key_fails_verification():
     with pytest.raises(SignatureError):
-        PeerId.of_public_key(b"\xff" * 32).verify(bytes(64), "ww.one", b"")
+        PeerId.from_public_key(b"\xff" * 32).verify(bytes(64), "ww.one", b"")
 
 
 def test_secret_key_is_hidden_from_repr_pickle_and_copy():

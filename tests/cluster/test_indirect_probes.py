@@ -10,12 +10,12 @@ A, B, C = peer(1), peer(2), peer(3)
 def test_suspects_are_probed_again_after_the_interval():
     inquiries = IndirectProbes(4)
     assert inquiries.due({A}, 9.0) == []
-    inquiries.asked(A, 1.0)
-    inquiries.asked(B, 1.5)
+    inquiries.record_probe(A, 1.0)
+    inquiries.record_probe(B, 1.5)
     assert inquiries.due({A, B}, 0.9) == []
     assert inquiries.due({A, B}, 1.0) == [A]
     assert inquiries.due({A, B}, 1.1) == [A]  # due until it is probed
-    inquiries.asked(A, 2.0)
+    inquiries.record_probe(A, 2.0)
     assert inquiries.due({B}, 3.0) == [B]
     assert inquiries.due({A, B}, 3.0) == [B]  # A was briefly not a suspect
     inquiries.forget(B)
@@ -26,12 +26,12 @@ def test_node_that_requested_a_probe_is_notified_once():
     inquiries = IndirectProbes(4)
     assert inquiries.wait(A, B, 2.0)
     assert inquiries.wait(A, C, 1.0)
-    assert inquiries.answered(B, 0.5) == []
-    assert inquiries.answered(A, 1.5) == [B]  # the other request has expired
-    assert inquiries.answered(A, 1.5) == []
+    assert inquiries.take_waiters(B, 0.5) == []
+    assert inquiries.take_waiters(A, 1.5) == [B]  # the other request has expired
+    assert inquiries.take_waiters(A, 1.5) == []
     inquiries.wait(A, B, 9.0)
     inquiries.forget(A)
-    assert inquiries.answered(A, 1.5) == []
+    assert inquiries.take_waiters(A, 1.5) == []
 
 
 def test_pending_requests_are_bounded():

@@ -6,10 +6,21 @@ import secrets
 from types import SimpleNamespace
 
 import pytest
-from listeners import CAP, OTHER_RING, RING, Ear, came_in, key, open_door, raw, rest, until
+from listeners import (
+    CAP,
+    OTHER_RING,
+    RING,
+    RecordingProtocol,
+    came_in,
+    key,
+    open_raw_connection,
+    read_until_closed,
+    start_listener,
+    until,
+)
 from stream_server import stream_server
 
-from wetware.cluster.core.handshake import CHALLENGE_BYTES, HELLO_BYTES, End, hello
+from wetware.cluster.core.handshake import CHALLENGE_BYTES, HELLO_BYTES, PeerIdentity, seal_hello
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.dialer import UnreachableError, WrongPeerError, _HandshakeReader, dial
@@ -20,12 +31,12 @@ ANNA, BERT = key(1), key(2)
 
 
 async def test_dial_and_accept_identify_both_ends():
-    async with open_door() as (_, address, came):
+    async with start_listener() as (_, address, came):
         mine = await dial(address, Tls(BERT), RING, "ww", instance=5, expected=ANNA.peer)
         theirs = await came_in(came)
-        assert mine.peer == End(ANNA.peer, 77)
-        assert theirs.peer == End(BERT.peer, 5)
-        ears = Ear(), Ear()
+        assert mine.peer == PeerIdentity(ANNA.peer, 77)
+        assert theirs.peer == PeerIdentity(BERT.peer, 5)
+        ears = RecordingProtocol(), RecordingProtocol()
         mine.transport.set_protocol(ears[0])
         theirs.transport.set_protocol(ears[1])
         mine.transport.write(b"hello")
@@ -37,7 +48,7 @@ async def test_dial_and_accept_identify_both_ends():
 
 async def test_concurrent_handshakes_identify_each_peer():
     """The handshakes are queued behind a concurrency limit."""
-    async with open_door(max_handshakes=2) as (_, address, came):
+    async with start_listener(max_handshakes=2) as (_, address, came):
         keys = [key(number) for number in range(10, 40)]
         mine = await asyncio.gather(*(dial(address, Tls(one), RING, "ww") for one in keys))
         theirs = [await came_in(came) for _ in keys]
@@ -48,7 +59,7 @@ async def test_concurrent_handshakes_identify_each_peer():
 
 async def test_client_with_any_key_of_the_ring_is_admitted():
     one, two = RING.keys[0], OTHER_RING.keys[0]
-    async with open_door(ring=KeyRing([one, two])) as (_, address, came):
+    async with start_listener(ring=KeyRing([one, two])) as (_, address, came):
         for ring in (RING, OTHER_RING, KeyRing([two, one])):
             mine = await dial(address, Tls(BERT), ring, "ww")
             theirs = await came_in(came)
@@ -59,15 +70,15 @@ async def test_client_with_any_key_of_the_ring_is_admitted():
 @pytest.mark.parametrize("said", [b"", b"GET / HTTP/1.1\r\n\r\n" + bytes(400), bytes(HELLO_BYTES), bytes(1)])
 async def test_an_unauthenticated_peer_learns_nothing(said):
     """An unauthenticated peer receives only a 24-byte random challenge, whatever it sends."""
-    async with open_door() as (listener, address, came):
+    async with start_listener() as (listener, address, came):
         heard = set()
         for _ in range(3):
-            async with raw(address) as (reader, writer):
+            async with open_raw_connection(address) as (reader, writer):
                 first = await reader.readexactly(CHALLENGE_BYTES)
                 writer.write(said)
                 if len(said) < HELLO_BYTES:
                     writer.write_eof()
-                assert await rest(reader) == b""
+                assert await read_until_closed(reader) == b""
                 heard.add(first)
         assert len(heard) == 3
         assert came.empty()
@@ -75,20 +86,22 @@ async def test_an_unauthenticated_peer_learns_nothing(said):
 
 
 async def test_valid_hello_without_tls_is_not_admitted():
-    async with open_door() as (_, address, came):
-        async with raw(address) as (reader, writer):
+    async with start_listener() as (_, address, came):
+        async with open_raw_connection(address) as (reader, writer):
             challenge = await reader.readexactly(CHALLENGE_BYTES)
             nonce = secrets.token_bytes(24)
-            writer.write(hello(RING, "ww", challenge, bytes(24), End(BERT.peer, 1), nonce))
+            writer.write(seal_hello(RING, "ww", challenge, bytes(24), PeerIdentity(BERT.peer, 1), nonce))
             writer.write(b"this is not TLS" * 100)
-            await rest(reader)
+            await read_until_closed(reader)
         assert came.empty()
 
 
 async def test_fragmented_hello_is_accepted():
-    async with open_door() as (_, address, _), raw(address) as (reader, writer):
+    async with start_listener() as (_, address, _), open_raw_connection(address) as (reader, writer):
         challenge = await reader.readexactly(CHALLENGE_BYTES)
-        said = hello(RING, "ww", challenge, bytes(24), End(BERT.peer, 1), secrets.token_bytes(24))
+        said = seal_hello(
+            RING, "ww", challenge, bytes(24), PeerIdentity(BERT.peer, 1), secrets.token_bytes(24)
+        )
         for at in range(0, len(said), 40):
             writer.write(said[at : at + 40])
             await writer.drain()
@@ -99,7 +112,7 @@ async def test_fragmented_hello_is_accepted():
 
 async def test_unauthenticated_connections_evict_each_other():
     """A peer with the key is admitted, however many unauthenticated connections are open."""
-    async with open_door(max_unauthenticated=5) as (listener, address, came):
+    async with start_listener(max_unauthenticated=5) as (listener, address, came):
         strangers = [await asyncio.open_connection(address.host, address.port) for _ in range(20)]
         for reader, _ in strangers:
             await reader.readexactly(CHALLENGE_BYTES)
@@ -109,7 +122,7 @@ async def test_unauthenticated_connections_evict_each_other():
         for end in (mine, theirs):
             end.transport.abort()
         for reader, writer in strangers[:15]:
-            assert await rest(reader) == b""
+            assert await read_until_closed(reader) == b""
             writer.close()
         for _, writer in strangers[15:]:
             writer.close()
@@ -117,15 +130,15 @@ async def test_unauthenticated_connections_evict_each_other():
 
 async def test_silent_connection_times_out(monkeypatch):
     monkeypatch.setattr("wetware.cluster.net.listener.HELLO_TIMEOUT", 0.05)
-    async with open_door() as (listener, address, _), raw(address) as (reader, _):
+    async with start_listener() as (listener, address, _), open_raw_connection(address) as (reader, _):
         await reader.readexactly(CHALLENGE_BYTES)
-        assert await rest(reader) == b""
+        assert await read_until_closed(reader) == b""
         assert listener.refused == 1
 
 
 async def test_dial_errors_name_the_cause():
     tls = Tls(BERT)
-    async with open_door() as (_, address, _):
+    async with start_listener() as (_, address, _):
         with pytest.raises(
             UnreachableError, match="did not answer the handshake: it uses a different cluster key"
         ):
@@ -165,10 +178,10 @@ async def test_dialing_a_non_node_raises_unreachable(monkeypatch):
 async def test_man_in_the_middle_fails_the_tls_handshake():
     """The attacker relays both hellos, and then has to show its own key in TLS."""
     rogue = key(9)
-    from wetware.cluster.net.secure_connection import secure
+    from wetware.cluster.net.secure_connection import start_tls
 
     over = asyncio.Event()
-    async with open_door() as (_, address, came):
+    async with start_listener() as (_, address, came):
 
         async def relay(reader, writer):
             """Relay the hello and the answer, then impersonate the node."""
@@ -177,10 +190,14 @@ async def test_man_in_the_middle_fails_the_tls_handshake():
             up_writer.write(await reader.readexactly(HELLO_BYTES))
             writer.write(await up_reader.read(1000))
             with pytest.raises(BrokenError, match="TLS"):
-                await secure(writer.transport, Tls(rogue), End(BERT.peer, 1), b"name", server=True)
+                await start_tls(
+                    writer.transport, Tls(rogue), PeerIdentity(BERT.peer, 1), b"name", server=True
+                )
             # A client finishes its handshake before the node has verified it.
-            secured = await secure(up_writer.transport, Tls(rogue), End(ANNA.peer, 1), b"name", server=False)
-            secured.transport.set_protocol(Ear())
+            secured = await start_tls(
+                up_writer.transport, Tls(rogue), PeerIdentity(ANNA.peer, 1), b"name", server=False
+            )
+            secured.transport.set_protocol(RecordingProtocol())
             await until(secured.transport.is_closing)
             over.set()
 
@@ -194,13 +211,18 @@ async def test_man_in_the_middle_fails_the_tls_handshake():
 @pytest.mark.nightly
 async def test_random_bytes_are_rejected():
     chance = random.Random(11)
-    async with open_door() as (listener, address, came):
+    async with start_listener() as (listener, address, came):
         for _ in range(500):
-            async with raw(address) as (reader, writer):
+            async with open_raw_connection(address) as (reader, writer):
                 challenge = await reader.readexactly(CHALLENGE_BYTES)
                 said = bytearray(
-                    hello(
-                        RING, "ww", challenge, chance.randbytes(24), End(BERT.peer, 1), chance.randbytes(24)
+                    seal_hello(
+                        RING,
+                        "ww",
+                        challenge,
+                        chance.randbytes(24),
+                        PeerIdentity(BERT.peer, 1),
+                        chance.randbytes(24),
                     )
                 )
                 if chance.random() < 0.5:
@@ -209,7 +231,7 @@ async def test_random_bytes_are_rejected():
                 for at in range(0, len(said), 100):
                     writer.write(bytes(said[at : at + 100]))
                 writer.write_eof()
-                await rest(reader)
+                await read_until_closed(reader)
         assert came.empty()
         mine = await dial(address, Tls(BERT), RING, "ww")
         theirs = await came_in(came)

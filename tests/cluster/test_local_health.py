@@ -31,7 +31,7 @@ def play(lateness, gaps):
     """Tick with these gaps, and return the lag after each."""
     lags = []
     for gap in gaps:
-        lateness.worked(gap)
+        lateness.record_tick(gap)
         lags.append(lateness.lag)
     return lags
 

@@ -4,7 +4,7 @@ import os
 import socket
 
 import pytest
-from listeners import RING, Ear, came_in, key, open_door, until
+from listeners import RING, RecordingProtocol, came_in, key, start_listener, until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.net import local_socket
@@ -20,12 +20,12 @@ pytestmark = pytest.mark.skipif(not hasattr(socket, "SO_PEERCRED"), reason="Linu
 
 async def test_local_socket_authenticates_both_ends():
     """Keys are verified as over TCP, and the data that follows is not encrypted."""
-    async with open_door() as (_, address, came), Vat() as vat:
+    async with start_listener() as (_, address, came), Vat() as vat:
         mine = await dial(address, Tls(BERT), RING, "ww", expected=ANNA.peer)
         theirs = await came_in(came)
         assert is_local(mine.transport)
         assert is_local(theirs.transport)
-        ear = Ear()
+        ear = RecordingProtocol()
         theirs.transport.set_protocol(ear)
         mine.transport.write(b"hello")
         await until(lambda: ear.heard == b"hello")
@@ -35,10 +35,10 @@ async def test_local_socket_authenticates_both_ends():
 
 async def test_data_sent_right_after_the_handshake_is_delivered():
     """The client may send before the server has seen the end of the handshake."""
-    async with open_door() as (_, address, came):
+    async with start_listener() as (_, address, came):
         mine = await dial(address, Tls(BERT), RING, "ww")
         mine.transport.write(b"hello")
-        theirs, ear = await came_in(came), Ear()
+        theirs, ear = await came_in(came), RecordingProtocol()
         theirs.transport.set_protocol(ear)
         mine.transport.close()
         await until(lambda: ear.ended)
@@ -46,14 +46,14 @@ async def test_data_sent_right_after_the_handshake_is_delivered():
 
 
 async def test_unexpected_peer_is_refused():
-    async with open_door() as (_, address, _):
+    async with start_listener() as (_, address, _):
         with pytest.raises(WrongPeerError):
             await dial(address, Tls(BERT), RING, "ww", expected=ROGUE.peer)
 
 
 async def test_other_user_falls_back_to_tcp(monkeypatch):
     """The TCP port works regardless of who owns the Unix socket."""
-    async with open_door() as (listener, address, came):
+    async with start_listener() as (listener, address, came):
         monkeypatch.setattr(local_socket.os, "geteuid", lambda: os.getuid() + 1)
         assert connect_locally(address) is None
         mine = await dial(address, Tls(BERT), RING, "ww")

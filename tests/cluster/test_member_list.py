@@ -16,7 +16,7 @@ def member_list(*others):
     made = MemberList(ME, Settings(observers=3))
     made.table.upsert(beat(50), 0.0)
     for other in others:
-        made.take(beat(other, 5), 0.0, 0.0)
+        made.apply_heartbeat(beat(other, 5), 0.0, 0.0)
     return made
 
 
@@ -30,7 +30,7 @@ def agrees(made):
             parts.put(record.beat.peer, record.beat.epoch)
     assert made.parts.hashes == parts.hashes
     assert not others & set(made.tombstones)
-    assert made.detector.watched == set(made.ring.before(3)) | made._doubted
+    assert made.detector.watched == set(made.ring.predecessors(3)) | made._doubted
     assert made._doubted <= others
 
 
@@ -41,15 +41,17 @@ def test_structures_stay_consistent_under_random_events():
         now, other = step / 10, chance.randrange(1, 20)
         match chance.randrange(6):
             case 0:
-                made.bury(peer(other), (1, step), now, chance.choice([None, Obituary(peer(other), 1, 1, ME)]))
+                made.remove_with_tombstone(
+                    peer(other), (1, step), now, chance.choice([None, Obituary(peer(other), 1, 1, ME)])
+                )
             case 1 if peer(other) in made.table:
-                made.doubt(peer(other), now)
+                made.suspect(peer(other), now)
             case 2:
-                made.take(beat(other, step, epoch=chance.choice([1, 2])), now, now)
+                made.apply_heartbeat(beat(other, step, epoch=chance.choice([1, 2])), now, now)
             case 3:
-                made.heard(beat(other, step), now, now)
+                made.record_heartbeat(beat(other, step), now, now)
             case _:
-                made.take(beat(other, step, lag=chance.randrange(4)), now, now - chance.random())
+                made.apply_heartbeat(beat(other, step, lag=chance.randrange(4)), now, now - chance.random())
         agrees(made)
     assert len(made.table) > 1
     assert len(made.tombstones) > 1
@@ -57,18 +59,18 @@ def test_structures_stay_consistent_under_random_events():
 
 def test_lagging_member_extends_the_detector_timeout():
     made = member_list()
-    made.take(beat(40, 1, lag=3), 0.0, 0.0)
-    assert made.detector.patience == 4
+    made.apply_heartbeat(beat(40, 1, lag=3), 0.0, 0.0)
+    assert made.detector.max_timeout_multiplier == 4
     assert made.is_fresh(made.table.get(peer(40)), 9.9)
     assert not made.is_fresh(made.table.get(peer(40)), 10.0)
-    made.heard(beat(40, 2), 1.0, 1.0)
-    assert made.detector.patience == 1
+    made.record_heartbeat(beat(40, 2), 1.0, 1.0)
+    assert made.detector.max_timeout_multiplier == 1
 
 
 def test_death_notices_are_returned_only_for_matching_epochs():
     made = member_list(1, 2)
-    made.bury(peer(1), (1, 5), 0.0, Obituary(peer(1), 1, 5, ME))
-    made.bury(peer(2), (1, 5), 0.0, None)  # without an obituary
+    made.remove_with_tombstone(peer(1), (1, 5), 0.0, Obituary(peer(1), 1, 5, ME))
+    made.remove_with_tombstone(peer(2), (1, 5), 0.0, None)  # without an obituary
     assert [o.peer for o in made.obituaries({peer(1): 1, peer(2): 1, peer(3): 1})] == [peer(1)]
     assert made.obituaries({peer(1): 2}) == []  # it has restarted
     assert made.version(peer(1)) == (1, 5)

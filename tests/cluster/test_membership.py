@@ -7,7 +7,7 @@ import socket
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import CAP, PATIENT, Place, all_see_all, until
+from cluster_of_nodes import CAP, NO_FAILURE_DETECTION, Place, all_see_all, until
 
 from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip
@@ -17,7 +17,7 @@ from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.discovery import MULTICAST, Discovery, multicast_socket
-from wetware.cluster.net.gossip_codec import KeyVoice, read_gossip, write_gossip
+from wetware.cluster.net.gossip_codec import KeyGossipSigner, read_gossip, write_gossip
 from wetware.cluster.net.membership import _encode_packets
 from wetware.errors import LocalError
 
@@ -112,7 +112,7 @@ async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
 async def test_quick_restart_is_reported_without_a_removal(tmp_path, place):
     """The node dies and returns before its death is detected."""
     key = ephemeral_key()
-    first = await place.start(**alone(settings=PATIENT))
+    first = await place.start(**alone(settings=NO_FAILURE_DETECTION))
     events = []
     first.membership.subscribe(events.append)
     async with Place(tmp_path) as there:
@@ -161,7 +161,7 @@ async def test_nodes_converge_despite_packet_loss(place):
 
 
 async def test_suspected_node_recovers_when_heard_again(place):
-    first, second = await place.several(2)
+    first, second = await place.start_nodes(2)
     events = []
     first.membership.subscribe(events.append)
     heal = cut([first], [second])
@@ -173,7 +173,7 @@ async def test_suspected_node_recovers_when_heard_again(place):
 
 async def test_foreign_and_replayed_datagrams_change_nothing(place):
     """Covers noise, foreign keys, replays and floods."""
-    clusters = await place.several(3)
+    clusters = await place.start_nodes(3)
     events = []
     for cluster in clusters:
         cluster.membership.subscribe(events.append)
@@ -221,7 +221,7 @@ async def test_foreign_and_replayed_datagrams_change_nothing(place):
 
 async def test_malformed_messages_from_a_member_remove_no_member(place):
     """A key holder can seal arbitrary content, which must not crash a node either."""
-    clusters = [await place.start(**alone(settings=PATIENT))]
+    clusters = [await place.start(**alone(settings=NO_FAILURE_DETECTION))]
     clusters.append(await place.start(**alone(peers=[clusters[0].address])))
     await all_see_all(clusters)
     target, events = clusters[0], []
@@ -309,7 +309,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     for number in range(40):
         key = NodeKey(bytes([number + 1]) * 32)
         meta = [f"{at}={'x' * chance.randrange(80)}" for at in range(chance.randrange(6))]
-        voice = KeyVoice(key, server=number, host="h" * chance.randrange(60), meta=meta)
+        voice = KeyGossipSigner(key, server=number, host="h" * chance.randrange(60), meta=meta)
         beats.append((voice.beat(1, number, 10_000), chance.random()))
         deaths.append(voice.obituary(key.peer, 1, number))
     me = beats[0][0].peer
@@ -326,7 +326,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
     assert [death for message in known for death in message.obituaries] == deaths
     assert all(message.spread for message in messages)
     assert _encode_packets(me, News()) == []
-    large = KeyVoice(key, server=1, host="h", meta=[f"{at}={'x' * 200}" for at in range(8)]).beat(
+    large = KeyGossipSigner(key, server=1, host="h", meta=[f"{at}={'x' * 200}" for at in range(8)]).beat(
         1, 1, 10_000
     )
     assert len(_encode_packets(me, News(((large, 0.0),) * 3))) == 3
@@ -334,7 +334,7 @@ def test_gossip_is_split_to_fit_packets_without_loss():
 
 async def test_idle_node_is_not_woken_by_datagrams(place):
     """While idle, the node does not wake for datagrams. Once active, it reads them immediately."""
-    one = await place.start(**alone(settings=PATIENT))
+    one = await place.start(**alone(settings=NO_FAILURE_DETECTION))
     other = await place.start(**alone(peers=[one.address]))
     await all_see_all([one, other])
     membership = one.membership

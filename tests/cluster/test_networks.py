@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from network_namespaces import Network, why_not
+from network_namespaces import Network, unavailable_reason
 from node_fleet import HELLO, SPIN, finish, until
 
-WHY_NOT = why_not()
+WHY_NOT = unavailable_reason()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 
 

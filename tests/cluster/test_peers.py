@@ -4,8 +4,8 @@ import asyncio
 import socket
 
 import pytest
-from cluster_of_nodes import CAP, PATIENT, Place, all_see_all, until
-from listeners import Ear
+from cluster_of_nodes import CAP, NO_FAILURE_DETECTION, Place, all_see_all, until
+from listeners import RecordingProtocol
 
 from wetware.cluster.core.messages import Left, Updated
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
@@ -33,7 +33,7 @@ def connections(cluster):
 
 
 async def test_concurrent_sessions_share_one_connection(place):
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     sessions = await asyncio.gather(*(session(one, other) for _ in range(20)))
     assert all(found is sessions[0] for found in sessions)
     assert len(connections(one)) == len(connections(other)) == 1
@@ -41,7 +41,7 @@ async def test_concurrent_sessions_share_one_connection(place):
 
 
 async def test_simultaneous_dials_both_succeed(place):
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     theirs, mine = await asyncio.gather(session(one, other), session(other, one))
     assert theirs.local.peer == str(other.me)
     assert mine.local.peer == str(one.me)
@@ -50,7 +50,7 @@ async def test_simultaneous_dials_both_succeed(place):
 async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkeypatch):
     """One node dials twice, and the other node uses the connection that arrived second."""
     monkeypatch.setattr(peers, "REDUNDANT_CONNECTION_SECONDS", 0.0)
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     late, unused = await one.peers._dial_and_log_in(other.me, other.address)
     await until(lambda: connections(other))
     mine = await session(other, one)
@@ -66,7 +66,7 @@ async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkey
 
 
 async def test_undialable_node_is_reached_over_its_own_connection(place, monkeypatch):
-    one, hidden = await place.several(2)
+    one, hidden = await place.start_nodes(2)
     mine = await session(hidden, one)
     monkeypatch.setattr(one.membership, "addresses", lambda peer: [Address("127.0.0.1", 1)])
     theirs = await session(one, hidden)
@@ -80,7 +80,7 @@ async def test_undialable_node_is_reached_over_its_own_connection(place, monkeyp
 
 async def test_client_with_a_node_key_is_not_treated_as_that_node(place):
     """Its connection is not associated with any incarnation of the node, and is not shared."""
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     ring = KeyRing([place.runtime.key()])
     secured = await dial(one.address, Tls(other.key), ring, "ww")
     await until(lambda: connections(one))
@@ -91,7 +91,7 @@ async def test_client_with_a_node_key_is_not_treated_as_that_node(place):
 
 async def test_node_is_reached_despite_dead_addresses(place, monkeypatch):
     """Some addresses refuse connections, and others never respond."""
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
         silent.listen()
@@ -114,7 +114,7 @@ async def test_unknown_node_is_unreachable(place):
 
 
 async def test_lost_connection_is_reported_on_both_ends(place):
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     await session(one, other)
     await until(lambda: connections(other))
     told = []
@@ -129,7 +129,7 @@ async def test_lost_connection_is_reported_on_both_ends(place):
 
 
 async def test_failing_callback_is_logged(place, caplog):
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     await session(one, other)
     told = []
 
@@ -146,7 +146,7 @@ async def test_failing_callback_is_logged(place, caplog):
 
 async def test_connection_to_a_dead_node_is_closed(place):
     """Pending calls fail as soon as it is declared dead, even though the connection is still open."""
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     found = await session(one, other)
     told = []
     one.peers.on_lost(lambda peer, why: told.append(why))
@@ -164,7 +164,7 @@ async def test_restart_closes_connections_to_the_previous_incarnation(tmp_path, 
         "wetware.cluster.net.dialer.connect_locally", lambda address: None
     )  # which would reveal the restart
     key = ephemeral_key()
-    one = await place.start(settings=PATIENT)
+    one = await place.start(settings=NO_FAILURE_DETECTION)
     events = []
     one.membership.subscribe(events.append)
     async with Place(tmp_path) as first:
@@ -192,7 +192,7 @@ async def test_connections_per_key_are_limited(place, monkeypatch):
     tls = Tls(key)
     open_ = [await dial(one.address, tls, ring, "ww") for _ in range(6)]
     for held in open_:
-        held.transport.set_protocol(Ear())  # without a protocol, the close would go unnoticed
+        held.transport.set_protocol(RecordingProtocol())  # without a protocol, the close would go unnoticed
     await until(lambda: sum(held.transport.is_closing() for held in open_) == 3)
     assert len(connections(one)) == 3
     another = await dial(one.address, Tls(ephemeral_key()), ring, "ww")
@@ -202,7 +202,7 @@ async def test_connections_per_key_are_limited(place, monkeypatch):
 
 
 async def test_local_connection_limit_raises_limit_error(place, monkeypatch):
-    one, other = await place.several(2)
+    one, other = await place.start_nodes(2)
     one.peers._vat.max_connections = 0
     with pytest.raises(LimitError, match="too many connections"):
         await session(one, other)
@@ -211,7 +211,7 @@ async def test_local_connection_limit_raises_limit_error(place, monkeypatch):
 async def test_nodes_stay_connected_throughout_a_key_rotation(place):
     """The rings are: old and new key, new and old key, and the new key alone."""
     old, new, wrong = (ClusterKey(bytes([n]) * 32) for n in (1, 2, 3))
-    clusters = await place.several(3, ring=KeyRing([old]), listen="127.0.0.1:0", multicast=False)
+    clusters = await place.start_nodes(3, ring=KeyRing([old]), listen="127.0.0.1:0", multicast=False)
     for ring in (KeyRing([old, new]), KeyRing([new, old]), KeyRing([new])):
         for cluster in clusters:
             cluster.use_ring(ring)

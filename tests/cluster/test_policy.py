@@ -28,10 +28,10 @@ def test_invalid_names_and_leashes_are_rejected(text, problem):
 def test_account_is_matched_by_name_or_peer_id():
     ada, bob = ephemeral_key().peer, ephemeral_key().peer
     policy = Policy.parse(f'[login]\npolicy = "allow"\ngrant = "all"\n[accounts.{ada}]\nname = "ada"')
-    assert [policy.is_called(who, "ada") for who in (ada, bob)] == [True, False]
-    assert policy.is_called(bob, str(bob))
-    assert Policy.allow_all().is_called(bob, "ada")
-    assert [Policy.allow_all().is_called(who, str(ada)) for who in (ada, bob)] == [True, False]
+    assert [policy.has_name(who, "ada") for who in (ada, bob)] == [True, False]
+    assert policy.has_name(bob, str(bob))
+    assert Policy.allow_all().has_name(bob, "ada")
+    assert [Policy.allow_all().has_name(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
 def test_policy_mode_only_admits_just_the_listed_accounts():

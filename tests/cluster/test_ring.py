@@ -18,17 +18,17 @@ def ring(me, *others):
 
 def test_successors_and_predecessors_wrap_around():
     made = ring(3, 1, 2, 4, 5)
-    assert made.after(2) == [peer(4), peer(5)]
-    assert made.after(9) == [peer(4), peer(5), peer(1), peer(2)]
-    assert made.before(2) == [peer(2), peer(1)]
-    assert ring(3).after(2) == ring(3).before(2) == []
+    assert made.successors(2) == [peer(4), peer(5)]
+    assert made.successors(9) == [peer(4), peer(5), peer(1), peer(2)]
+    assert made.predecessors(2) == [peer(2), peer(1)]
+    assert ring(3).successors(2) == ring(3).predecessors(2) == []
     made.discard(peer(4))
     made.discard(peer(4))
-    assert made.after(2) == [peer(5), peer(1)]
-    assert made.within(peer(2), 2, peer(5))
-    assert not made.within(peer(2), 1, peer(5))
-    assert not made.within(peer(2), 9, peer(2))
-    assert made.within(peer(4), 1, peer(1)) or made.within(peer(4), 2, peer(1))
+    assert made.successors(2) == [peer(5), peer(1)]
+    assert made.is_among_successors(peer(2), 2, peer(5))
+    assert not made.is_among_successors(peer(2), 1, peer(5))
+    assert not made.is_among_successors(peer(2), 9, peer(2))
+    assert made.is_among_successors(peer(4), 1, peer(1)) or made.is_among_successors(peer(4), 2, peer(1))
 
 
 @given(st.sets(st.integers(0, 60), min_size=1, max_size=30), st.integers(1, 8))
@@ -37,15 +37,17 @@ def test_successor_and_predecessor_relations_agree(members, count):
     rings = {me: ring(me, *(members - {me})) for me in members}
     for a in members:
         for b in members - {a}:
-            assert (peer(b) in rings[a].after(count)) == (peer(a) in rings[b].before(count))
-            assert (peer(b) in rings[a].after(count)) == rings[a].within(peer(a), count, peer(b))
+            assert (peer(b) in rings[a].successors(count)) == (peer(a) in rings[b].predecessors(count))
+            assert (peer(b) in rings[a].successors(count)) == rings[a].is_among_successors(
+                peer(a), count, peer(b)
+            )
 
 
 @given(st.integers(1, 30), st.integers(0, 8), st.integers(0, 99))
 def test_random_sample_excludes_self_and_the_given_peer(size, count, seed):
     made = ring(0, *range(1, size))
     without = peer(1) if size > 1 else None
-    chosen = made.some(random.Random(seed), count, without)
+    chosen = made.sample(random.Random(seed), count, without)
     assert len(chosen) == len(set(chosen)) == min(count, max(size - 2, 0))
     assert peer(0) not in chosen
     assert without not in chosen

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from listeners import Ear, key
+from listeners import RecordingProtocol, key
 
 from wetware.cluster.net.tls import Tls
 from wetware.cluster.net.tls_transport import TlsTransport
@@ -91,7 +91,7 @@ async def met(**options):
     """Return a connected pair, and the protocol of each end."""
     pair = Pair(**options)
     assert await pair.agree() == [None, None]
-    ears = Ear(), Ear()
+    ears = RecordingProtocol(), RecordingProtocol()
     for end, ear in zip(pair.ends, ears, strict=True):
         end.set_protocol(ear)
     return pair, *ears
@@ -144,7 +144,7 @@ async def test_data_received_before_set_protocol_is_buffered():
     assert await pair.agree() == [None, None]
     pair.ends[0].write(b"early")
     pair.carry()
-    ear = Ear()
+    ear = RecordingProtocol()
     pair.ends[1].set_protocol(ear)
     await asyncio.sleep(0)
     assert ear.heard == b"early"
@@ -157,7 +157,7 @@ async def test_unread_data_pauses_reading():
         pair.ends[0].write(bytes(60_000))
         pair.carry()
     assert not pair.wires[1].reads
-    ear = Ear()
+    ear = RecordingProtocol()
     pair.ends[1].set_protocol(ear)
     await asyncio.sleep(0)
     assert len(ear.heard) == 300_000

@@ -7,13 +7,18 @@ from listeners import key
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.heartbeat import Heartbeat
 from wetware.cluster.core.messages import News
-from wetware.cluster.net.gossip_codec import KeyVoice, VerifiedHeartbeatCache, read_gossip, write_gossip
+from wetware.cluster.net.gossip_codec import (
+    KeyGossipSigner,
+    VerifiedHeartbeatCache,
+    read_gossip,
+    write_gossip,
+)
 
 ME, OTHER, THIRD = key(1), key(2), key(3)
 
 
 def core():
-    return Gossip(ME.peer, KeyVoice(ME, server=1, host="h"), 1, random.Random(1), 0.0)
+    return Gossip(ME.peer, KeyGossipSigner(ME, server=1, host="h"), 1, random.Random(1), 0.0)
 
 
 def said(beat, *, spread=True):
@@ -27,7 +32,7 @@ def test_repeated_heartbeat_is_verified_once(monkeypatch):
         "wetware.cluster.keys.identity.PeerId.verify_raw",
         lambda self, signature, content: verified.append(self) or verify(self, signature, content),
     )
-    beat = KeyVoice(OTHER, server=2, host="h").beat(5, 1, 10_000)
+    beat = KeyGossipSigner(OTHER, server=2, host="h").beat(5, 1, 10_000)
     for _ in range(4):
         incoming = read_gossip(said(beat), made, checked)
         assert incoming.forged == 0
@@ -38,7 +43,7 @@ def test_repeated_heartbeat_is_verified_once(monkeypatch):
 
 def test_modified_heartbeat_is_verified_again():
     made, checked = core(), VerifiedHeartbeatCache()
-    beat = KeyVoice(OTHER, server=2, host="h").beat(5, 1, 10_000)
+    beat = KeyGossipSigner(OTHER, server=2, host="h").beat(5, 1, 10_000)
     read_gossip(said(beat), made, checked)
     for at in (0, 20, 60, len(beat.signed) - 1):
         forged = bytearray(beat.signed)
@@ -51,7 +56,7 @@ def test_modified_heartbeat_is_verified_again():
 
 def test_cache_evicts_the_oldest_entries():
     checked = VerifiedHeartbeatCache(most=3)
-    voice = KeyVoice(OTHER, server=2, host="h")
+    voice = KeyGossipSigner(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(6)]
     for beat in beats:
         checked.put(beat)
@@ -61,11 +66,11 @@ def test_cache_evicts_the_oldest_entries():
 def test_cache_size_follows_the_cluster_size():
     """Regression test: a node in a cluster of three grew for an hour, until it held 4096 heartbeats."""
     checked = VerifiedHeartbeatCache()
-    voice = KeyVoice(OTHER, server=2, host="h")
+    voice = KeyGossipSigner(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(200)]
     for beat in beats:
         checked.put(beat)
-    checked.expect(3)
+    checked.resize_for(3)
     checked.put(beats[-1])
     kept = [beat for beat in beats if checked.get(beat.signed)]
     assert kept == beats[-56:]

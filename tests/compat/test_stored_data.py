@@ -22,7 +22,7 @@ from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.keys.key_file import load_key
 from wetware.cluster.keys.key_paths import load_ring
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
-from wetware.kv.copy_directory import CopyDirectory
+from wetware.kv.replica_directory import ReplicaDirectory
 from wetware.raft.core.messages import Entry, EntryType, HardState, MessageType
 from wetware.raft.log import DurableLog, LogConfig
 from wetware.raft.node import Options, RaftNode
@@ -30,7 +30,7 @@ from wetware.raft.node.core.codec import decode_batch as decode_messages
 from wetware.schema.capstore_capnp import CapStore
 from wetware.schema.raft_capnp import Raft
 from wetware.services.blobs.core.manifest import Manifest
-from wetware.services.blobs.incoming import Incoming
+from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.store import BlobStore
 from wetware.services.pubsub.signed_batches import decode_batch
 from wetware.wasm.loading.cid import Cid
@@ -170,7 +170,7 @@ async def test_old_store_keeps_items_versions_and_events(stored, expected):
             version = await node.store.put("new", str(turn))
             items = sorted([*(item for item in items if item[0] != "new"), ("new", b"%d" % turn, version)])
             events.append(("new", b"%d" % turn, version))
-    assert CopyDirectory(stored / "node").identity().store == kept["store"]
+    assert ReplicaDirectory(stored / "node").identity().store == kept["store"]
 
 
 def value_of(told):
@@ -186,10 +186,10 @@ def test_old_interrupted_transfer_resumes(stored, expected):
         pytest.skip("the version has no blobs")
     cid, here = expected["node"]["interrupted"]
     store = BlobStore(stored / "node" / "blobs")
-    [(found, folder)] = store.manifests_under_way()
+    [(found, folder)] = store.incoming_manifests()
     assert str(found) == cid
     with contextlib.closing(
-        Incoming(store, found, Manifest.parse((folder / "manifest").read_bytes()))
+        IncomingBlob(store, found, Manifest.parse((folder / "manifest").read_bytes()))
     ) as rest:
         assert list(rest.here) == here
         assert set(here) == {0, 1}

@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 
 from wetware.sandbox.snapshots.kept_sessions import KeptSessions
-from wetware.services.blobs.store import BlobStore, Stored
+from wetware.services.blobs.store import BlobInfo, BlobStore
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.session_format import PROTOCOL_VERSION, decode, encode
 from wetware.wasm.wasi2.interfaces import INTERFACES
-from wetware.work.core.functions import RUNTIME
+from wetware.work.core.functions import RUNTIME_VERSION
 
 WRITTEN = sorted(Path(__file__).parent.glob("session_v*"))
 TODAY = Path(__file__).parents[2] / "src/wetware/guest/runner/guest.wit"
@@ -44,7 +44,7 @@ def test_old_nodes_refuse_an_interpreter_that_imports_new_host_functions(written
     before, today = (dict(FUNCTION.findall(path.read_text())) for path in (written / "guest.wit", TODAY))
     old_version = json.loads((written / "session.json").read_text())["speaks"]
     assert today.keys() <= before.keys() or old_version < PROTOCOL_VERSION
-    assert RUNTIME >= PROTOCOL_VERSION
+    assert RUNTIME_VERSION >= PROTOCOL_VERSION
 
 
 def text_of(content):
@@ -56,7 +56,7 @@ def test_old_session_is_found_by_name(written, tmp_path, monkeypatch):
     store = BlobStore(tmp_path)
     kept = KeptSessions(store)
     (tmp_path / "sessions" / expected["file"]).write_bytes((written / "name.json").read_bytes())
-    monkeypatch.setattr(store, "stored", lambda cid: Stored(cid, 1, 1, True, True, "", 0.0))
+    monkeypatch.setattr(store, "stored", lambda cid: BlobInfo(cid, 1, 1, True, True, "", 0.0))
     assert str(kept.find("ada").cid) == json.loads((written / "name.json").read_text())["cid"]
 
 

@@ -13,12 +13,12 @@ from contextlib import AsyncExitStack, closing
 from pathlib import Path
 
 import pytest
-from crawling import AT_ONCE
+from crawling import CONCURRENCY
 from export import export
 from guests_fixtures import PYTHON_GUESTS
 from pages import DOMAIN, Site
 from server import Server
-from team import VOLUME, Job, build, fetch_results, follow, have_interpreter, last_words, start
+from team import VOLUME, Job, build, ensure_interpreter, fetch_results, follow, last_error_lines, start
 
 from wetware import Cluster, Node, connect
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -36,7 +36,7 @@ def program():
         built = build(ROOT / "build" / "crawler.pyz")
     except LocalError as error:
         pytest.skip(f"its packages come from PyPI: {error}")
-    have_interpreter(built)
+    ensure_interpreter(built)
     return built
 
 
@@ -57,7 +57,7 @@ async def fetch_whole(client, seats, database):
         if await fetch_results(client, seats, database):
             return
         await asyncio.sleep(1)
-    raise AssertionError(await last_words(client, seats))
+    raise AssertionError(await last_error_lines(client, seats))
 
 
 MIXED = {"anna": False, "bert": False, "cleo": True}
@@ -131,7 +131,7 @@ async def test_crawl_continues_after_nodes_lose_their_connection(program, tmp_pa
 
         def page(url):
             if next(asked) in cuts:
-                clusters[0].peers.cut(clusters[1].me, "the cable was cut")
+                clusters[0].peers.abort_connections(clusters[1].me, "the cable was cut")
             return Site.page(site, url)
 
         site.page = page
@@ -175,7 +175,7 @@ async def demo(folder, *options, cap):
 async def test_crawl_is_complete_after_a_node_is_killed(program, tmp_path):
     code, twice = await demo(tmp_path, "--pages", "200", cap=250)
     assert code == 0
-    assert twice <= AT_ONCE
+    assert twice <= CONCURRENCY
     assert {path.name for path in tmp_path.iterdir()} == {
         *("crawl.sqlite", "crawl.graphml", "crawl.jsonl", "graph.svg", "timeline.svg", "workers.json"),
     }

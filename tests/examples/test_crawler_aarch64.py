@@ -5,7 +5,7 @@ import pytest
 from crawls import Crawls
 from guests_fixtures import PYTHON_GUESTS
 from pages import Site
-from team import build, have_interpreter
+from team import build, ensure_interpreter
 
 from crawl import ROOT
 from wetware import Node
@@ -17,7 +17,7 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 async def test_two_architectures_crawl_together(tmp_path):
     ww = aarch64.interpreting_ww()
     program = build(ROOT / "build" / "crawler.pyz")
-    have_interpreter(program)
+    ensure_interpreter(program)
     async with Node(interpreted=True) as node:  # interpreted code is portable, and is cached
         await (await node.spawn(program, stdout="null")).wait()
     async with Crawls(tmp_path, ("anna", "bert")) as nodes:

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from frontier import FORBIDDEN, LEASE, NOBODY, Frontier, Limits, Report, Result
+from frontier import FORBIDDEN, LEASE_TICKS, NO_WORKER, Frontier, Limits, Report, Result
 
 ROOT = "http://a.test/"
 
@@ -20,7 +20,7 @@ def test_first_worker_to_claim_a_host_gets_it():
     state = frontier()
     state.report(Report(2, claims=["a.test"]))
     state.report(Report(1, claims=["a.test"]))
-    assert [list(state.queues[number]) for number in (NOBODY, 1, 2)] == [[], [], ["a.test"]]
+    assert [list(state.queues[number]) for number in (NO_WORKER, 1, 2)] == [[], [], ["a.test"]]
 
 
 def test_first_result_for_a_page_wins():
@@ -36,7 +36,7 @@ def test_hosts_of_a_dead_worker_are_released():
     state = frontier()
     state.report(Report(1, claims=["a.test"]))
     state.report(Report(2, lost=[1], at=5.0))
-    assert list(state.queues[NOBODY]) == ["a.test"]
+    assert list(state.queues[NO_WORKER]) == ["a.test"]
     assert state.members[1].lost_at == 5.0
     state.report(Report(2, claims=["a.test"]))
     assert list(state.queues[2]) == ["a.test"]
@@ -48,15 +48,15 @@ def test_hosts_of_a_dead_worker_are_released():
 def test_a_silent_worker_loses_its_lease():
     state = frontier()
     state.report(Report(1, claims=["a.test"]))
-    for _ in range(LEASE):
+    for _ in range(LEASE_TICKS):
         state.report(Report(2, tick=True))
     assert list(state.queues[1]) == ["a.test"]
     state.report(Report(1))  # renews the lease
-    for _ in range(LEASE):
+    for _ in range(LEASE_TICKS):
         state.report(Report(2, tick=True))
     assert list(state.queues[1]) == ["a.test"]
     state.report(Report(2, tick=True))
-    assert list(state.queues[NOBODY]) == ["a.test"]
+    assert list(state.queues[NO_WORKER]) == ["a.test"]
 
 
 def test_each_worker_claims_a_fair_share():

@@ -4,7 +4,7 @@ import pytest
 from crawls import Crawls
 from guests_fixtures import PYTHON_GUESTS
 from pages import Site
-from team import build, have_interpreter
+from team import build, ensure_interpreter
 
 from crawl import ROOT
 
@@ -15,7 +15,7 @@ FIVE = (*THREE, "dora", "emil")
 
 @pytest.fixture(scope="module", autouse=True)
 def _interpreter():
-    have_interpreter(build(ROOT / "build" / "crawler.pyz"))
+    ensure_interpreter(build(ROOT / "build" / "crawler.pyz"))
 
 
 async def test_every_page_of_a_large_site_is_fetched_once(tmp_path):
@@ -42,4 +42,4 @@ async def test_crawl_is_complete_when_nodes_are_killed(tmp_path, names, kills, s
         crawled = await nodes.crawl(Site(2400, seed=seed, silent=1), kills)
     crawled.check()
     assert len(crawled.killed) == len(kills)
-    assert crawled.twice <= 0.01 * len(crawled.truth.successes)
+    assert crawled.refetched_count <= 0.01 * len(crawled.truth.successes)

@@ -7,8 +7,8 @@ from urllib.parse import urljoin
 
 import links as code
 import pytest
-from fetching import Answer, Rules
-from links import MOST_LINKS, canonical, links_of, resolve
+from fetching import Response, Rules
+from links import MAX_LINKS, canonical, links_of, resolve
 from markup import html
 from pages import PARSED, Site
 from w3lib.url import canonicalize_url
@@ -53,7 +53,7 @@ async def test_only_real_in_scope_links_are_extracted():
 
 
 async def test_links_are_bounded():
-    assert len(await links("".join(f"<a href={n}>" for n in range(MOST_LINKS + 9)))) == MOST_LINKS
+    assert len(await links("".join(f"<a href={n}>" for n in range(MAX_LINKS + 9)))) == MAX_LINKS
 
 
 async def test_links_are_extracted_despite_a_wrong_charset():
@@ -143,7 +143,7 @@ def test_fast_path_recognizes_ordinary_urls():
         start = choose.choice(("", "", "/", "//", "http://", "https://a.test/"))
         reference = start + "/".join(choose.choices(PARTS, k=choose.randrange(1, 5)))
         base = "http://a.test/" + choose.choice(("", "p/", "p/q.r/"))
-        if url := code._joined(base, reference.partition("#")[0]):
+        if url := code._resolve_simple_reference(base, reference.partition("#")[0]):
             seen += 1
             assert url == canonicalize_url(urljoin(base, reference)), (base, reference)
     assert seen > 500
@@ -163,7 +163,7 @@ def test_fast_url_normalization_matches_the_library():
             + "/".join(choose.choices(parts, k=choose.randrange(1, 6)))
             + choose.choice(("", "#x"))
         )
-        if code._is_plain(tidied := code._tidied(url)):
+        if code._is_plain(tidied := code._normalize_simple_url(url)):
             seen += 1
             whole = (
                 canonicalize_url(url)
@@ -175,13 +175,15 @@ def test_fast_url_normalization_matches_the_library():
 
 
 def test_robots_rules_and_status_codes_are_honored():
-    rules = Rules(Answer(200, b"User-agent: *\nDisallow: /private/\nAllow: /private/open/\nCrawl-delay: 2\n"))
+    rules = Rules(
+        Response(200, b"User-agent: *\nDisallow: /private/\nAllow: /private/open/\nCrawl-delay: 2\n")
+    )
     assert rules.allow("http://a.test/private/open/1")
     assert not rules.allow("http://a.test/private/1")
     assert rules.delay == 2
-    assert Rules(Answer(404)).allow(PAGE)
-    assert not Rules(Answer(503)).allow(PAGE)
-    assert not Rules(Answer(0)).allow(PAGE)
+    assert Rules(Response(404)).allow(PAGE)
+    assert not Rules(Response(503)).allow(PAGE)
+    assert not Rules(Response(0)).allow(PAGE)
 
 
 @pytest.mark.parametrize(

@@ -10,10 +10,10 @@ from collections import Counter
 
 import pytest
 import virtual_time
-from colleagues import Colleagues
-from crawling import AT_ONCE, Crawling, Manners
-from fetching import Answer
+from crawling import CONCURRENCY, Crawling, PolitenessPolicy
+from fetching import Response
 from frontier import Frontier, Limits, Report
+from peer_workers import PeerWorkers
 
 from wetware.errors import BrokenError
 
@@ -23,7 +23,7 @@ ROOT = "http://h0.test/"
 @pytest.fixture(autouse=True)
 def _small_web(monkeypatch):
     """Make workers slow on a small web, so that their reports lag."""
-    monkeypatch.setattr("crawling._RATE", 40)
+    monkeypatch.setattr("crawling._PAGES_PER_DELAY_SECOND", 40)
 
 
 class Worker:
@@ -33,7 +33,7 @@ class Worker:
         self.world = world
         self.number = number
         self.frontier = Frontier([ROOT], Limits(depth=99), world.workers)
-        self.colleagues = Colleagues(number, self.frontier)
+        self.colleagues = PeerWorkers(number, self.frontier)
         self.applied = 0
         self.alive = True
         self.lost = asyncio.Event()  # shared by the current connections
@@ -45,7 +45,7 @@ class Worker:
             self.colleagues.entrust if world.workers > 2 else None,
             lambda: world.leader is self,
             self,
-            Manners("test", delay=0.0, tries=3),
+            PolitenessPolicy("test", delay=0.0, tries=3),
         )
         self.colleagues.lost = self.crawling.lose
 
@@ -55,7 +55,7 @@ class Worker:
                 self.colleagues.meet(other.number, Peer(self, other))
         await self.colleagues.wait_for_all()
         await self.crawling.run()
-        await self.colleagues.part()
+        await self.colleagues.announce_completion()
 
     def apply(self, until):
         """Apply committed entries up to an index."""
@@ -81,7 +81,7 @@ class Worker:
             raise BrokenError("it may have been taken or not")
 
     async def robots(self, _url):
-        return Answer(404)
+        return Response(404)
 
     async def get(self, url):
         world, host = self.world, url.split("/")[2]
@@ -92,7 +92,7 @@ class Worker:
         await world.pause(0.04)
         del world.busy[host]
         body = "".join(f"<a href='{link}'>" for link in world.web[url])
-        return Answer(200, body.encode(), {"content-type": "text/html"})
+        return Response(200, body.encode(), {"content-type": "text/html"})
 
 
 class Peer:
@@ -189,7 +189,7 @@ class World:
                 assert {page.status for page in pages} == {200}
 
     @property
-    def twice(self):
+    def refetched_count(self):
         return self.served.total() - len(self.served)
 
 
@@ -199,7 +199,7 @@ def test_every_page_is_fetched_once(workers):
         world = World(workers, workers, 200, 30)
         await world.crawl()
         world.check()
-        assert world.twice == 0
+        assert world.refetched_count == 0
         fetched = [member.fetched for member in world.leader.frontier.members.values()]
         assert min(fetched) > 0.4 * len(world.web) / workers, "each has its part"
 
@@ -214,7 +214,7 @@ def survive(seed, pages=200):
         world = World(seed, workers, pages, 20)
         await world.crawl(deaths, cuts=choose.randint(0, 2))
         world.check()
-        assert world.twice <= deaths * AT_ONCE
+        assert world.refetched_count <= deaths * CONCURRENCY
 
     virtual_time.run(run())
 

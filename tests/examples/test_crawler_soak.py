@@ -9,7 +9,7 @@ import pytest
 from crawls import Crawls
 from guests_fixtures import PYTHON_GUESTS
 from pages import Site
-from team import build, have_interpreter
+from team import build, ensure_interpreter
 
 from crawl import ROOT
 
@@ -20,7 +20,7 @@ LENGTH = float(os.environ.get("WW_TEST_SOAK", "1800"))
 
 @pytest.mark.timeout(LENGTH + 900)
 async def test_long_running_node_does_not_leak(tmp_path):
-    have_interpreter(build(ROOT / "build" / "crawler.pyz"))
+    ensure_interpreter(build(ROOT / "build" / "crawler.pyz"))
     choose = random.Random(1)
     sizes = []
     async with Crawls(tmp_path, NAMES) as nodes:
@@ -31,7 +31,9 @@ async def test_long_running_node_does_not_leak(tmp_path):
             crawled.check()
             await nodes.restart(crawled.killed)
             sizes.append(await nodes.size_of(LASTING))
-            told = f"{len(sizes)}: {crawled.seconds:.0f} s, {crawled.twice} pages twice, {sizes[-1]}"
+            told = (
+                f"{len(sizes)}: {crawled.seconds:.0f} s, {crawled.refetched_count} pages twice, {sizes[-1]}"
+            )
             print(told, flush=True)
     assert {(size.processes, size.nodes) for size in sizes} == {(sizes[0].processes, len(NAMES))}
     half = len(sizes) // 2

@@ -4,13 +4,13 @@ import asyncio
 from collections import OrderedDict
 
 import pytest
-from crawling import AT_ONCE, Crawling, Manners
-from fetching import Answer
+from crawling import CONCURRENCY, Crawling, PolitenessPolicy
+from fetching import Response
 from frontier import Frontier, Limits, Report
 
 HTML = {"content-type": "text/html"}
 LINKS = b"".join(b"<a href='http://h%d.test/%d'>" % (n % 40, n) for n in range(200))
-ROBOTS = Answer(404)
+ROBOTS = Response(404)
 
 
 class Web:
@@ -48,22 +48,22 @@ async def crawl(web, start="http://a.test/", agree=None):
         frontier.report(Report.unpack(packed))
         crawling.wake()
 
-    manners = Manners("test", delay=0.0, tries=3)
+    manners = PolitenessPolicy("test", delay=0.0, tries=3)
     crawling = Crawling(1, "here", frontier, agree or committed, None, lambda: True, web, manners)
     await crawling.run()
     return {page.url: page.status for page in frontier.pages}
 
 
 async def test_all_pages_are_fetched_once_within_the_concurrency_limit():
-    web = Web(a=[Answer(200, LINKS, HTML)])
+    web = Web(a=[Response(200, LINKS, HTML)])
     found = await crawl(web)
     assert len(found) == 201
     assert len(web.asked) == len(set(web.asked)) == 201 + 41
-    assert 10 <= web.most <= AT_ONCE
+    assert 10 <= web.most <= CONCURRENCY
 
 
 async def test_worker_stays_on_a_host_to_reuse_connections():
-    web = Web(a=[Answer(200, LINKS, HTML)])
+    web = Web(a=[Response(200, LINKS, HTML)])
     await crawl(web)
     pool, opened = OrderedDict(), 0
     for url in web.asked:
@@ -71,14 +71,14 @@ async def test_worker_stays_on_a_host_to_reuse_connections():
         opened += host not in pool
         pool[host] = None
         pool.move_to_end(host)
-        if len(pool) > 2 * AT_ONCE:
+        if len(pool) > 2 * CONCURRENCY:
             pool.popitem(last=False)
     assert opened < 1.5 * 41, "hosts"
 
 
 async def test_transient_failures_are_retried():
-    busy = Answer(503, b"", {"retry-after": "0"})
-    web = Web(a=[busy, Answer(200, b"<a href='http://b.test/'>", HTML)], b=[busy])
+    busy = Response(503, b"", {"retry-after": "0"})
+    web = Web(a=[busy, Response(200, b"<a href='http://b.test/'>", HTML)], b=[busy])
     assert await crawl(web) == {"http://a.test/": 200, "http://b.test/": 503}
     assert web.asked.count("http://a.test/") == 2
     assert web.asked.count("http://b.test/") == 3
@@ -87,13 +87,13 @@ async def test_transient_failures_are_retried():
 @pytest.mark.parametrize(
     "answer",
     [
-        Answer(302, b"", {"location": "http://[::1"}),
-        Answer(302, b"", {}),
-        Answer(302, b"", {"location": "/"}),
-        Answer(200, b"<![x[ <!x <a href=\xff\xfe\x00> <a href='http://[' <!-- ", HTML),
-        Answer(200, b"<a href='/'>" + b"<" * 50_000, HTML),
-        Answer(200, b"\x00\xff" * 999, {"content-type": "text/html; charset=\x00utf-99"}),
-        Answer(200, b"<base href='http://[::1'><a href='mailto:x'>", HTML),
+        Response(302, b"", {"location": "http://[::1"}),
+        Response(302, b"", {}),
+        Response(302, b"", {"location": "/"}),
+        Response(200, b"<![x[ <!x <a href=\xff\xfe\x00> <a href='http://[' <!-- ", HTML),
+        Response(200, b"<a href='/'>" + b"<" * 50_000, HTML),
+        Response(200, b"\x00\xff" * 999, {"content-type": "text/html; charset=\x00utf-99"}),
+        Response(200, b"<base href='http://[::1'><a href='mailto:x'>", HTML),
     ],
 )
 async def test_hostile_page_does_not_stop_the_crawl(answer):
@@ -101,9 +101,9 @@ async def test_hostile_page_does_not_stop_the_crawl(answer):
 
 
 async def test_hostile_robots_txt_does_not_stop_the_crawl():
-    web = Web(a=[Answer(200, b"", HTML)])
+    web = Web(a=[Response(200, b"", HTML)])
     web.answers["http://a.test/robots.txt"] = [
-        Answer(200, b"\xff\x00:*\nDisallow\nDisallow: %zz*$$\nCrawl-delay: -x")
+        Response(200, b"\xff\x00:*\nDisallow\nDisallow: %zz*$$\nCrawl-delay: -x")
     ]
     assert (await crawl(web))["http://a.test/"] in {200, -3}
 

@@ -32,7 +32,7 @@ def client(place, **options):
 
 
 async def test_nodes_of_one_machine_find_each_other(place):
-    clusters = await place.several(3)
+    clusters = await place.start_nodes(3)
     for cluster in clusters:
         assert {record.beat.peer for record in cluster.members()} == {other.me for other in clusters}
 
@@ -177,12 +177,12 @@ async def test_use_after_close_raises_closed_error(place):
 
 async def test_nodes_adopt_a_recreated_runtime_key(place):
     """A client recreates the deleted key. The nodes adopt it, and stay connected."""
-    clusters = await place.several(2)
+    clusters = await place.start_nodes(2)
     (place.runtime.path / "runtime.key").unlink()
     fresh = RuntimeDirectory(place.runtime.path)
     assert fresh.key() not in clusters[0]._keys.own
     for cluster in clusters:
-        cluster._keys.follow()
+        cluster._keys.reload()
         cluster._use_keys()
     late = await place.start(runtime=fresh)
     await all_see_all([*clusters, late])

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 import pytest
-from cluster_of_nodes import QUICK
+from cluster_of_nodes import FAST_FAILURE_DETECTION
 
 from wetware import Cluster, Node, connect
 from wetware.cluster.core.policy import Grant, Policy
@@ -92,7 +92,7 @@ async def started(tmp_path, policy=None, **options):
     runtime = RuntimeDirectory(tmp_path / "run")
     async with (
         Node(blob_dir=tmp_path / "blobs", **options) as node,
-        Cluster(node, runtime=runtime, policy=policy, settings=QUICK) as cluster,
+        Cluster(node, runtime=runtime, policy=policy, settings=FAST_FAILURE_DETECTION) as cluster,
     ):
         yield node, cluster, runtime
 

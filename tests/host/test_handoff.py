@@ -284,7 +284,7 @@ async def test_handoff_falls_back_if_the_recipient_cannot_reach_the_host(cluster
         raise UnreachableError("a firewall is in the way")
 
     monkeypatch.setattr(cluster.clusters[1].peers, "_dial", unreachable)
-    cluster.clusters[1].peers.cut(cluster.clusters[0].me, "a firewall is in the way")
+    cluster.clusters[1].peers.abort_connections(cluster.clusters[0].me, "a firewall is in the way")
     async with passed(cluster, Box()) as cap:
         assert await works(cap)
     assert not await works(cap)
@@ -423,7 +423,7 @@ async def test_errors_name_their_cause(cluster):
     assert await works(cap)
     call = cap.get(id="")
     assert await works(cap)
-    cluster.clusters[1].peers.cut(cluster.clusters[0].me, "the node is dead")
+    cluster.clusters[1].peers.abort_connections(cluster.clusters[0].me, "the node is dead")
     with pytest.raises(BrokenError, match="the node is dead; no answer was received, so the call may have"):
         await call
     release(cap)

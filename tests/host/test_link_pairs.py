@@ -6,7 +6,14 @@ import pytest
 from two_link_nodes import TwoNodes
 
 from wetware.errors import InternalError
-from wetware.host.core.link_pairs import Answer, End, Join, Pairs, Part, Undo
+from wetware.host.core.link_pairs import (
+    CompleteRequest,
+    CreateLink,
+    KillLinkedProcess,
+    LinkCoordinator,
+    RemoveLink,
+    RemoveLocalHalf,
+)
 
 PAIRS = [(one, two) for one in ("O1", "O2") for two in ("N1", "N2")]
 WRONG = ValueError("no room")
@@ -14,98 +21,107 @@ WRONG = ValueError("no room")
 
 # --- transcripts ---
 def linked():
-    pairs = Pairs()
-    pairs.ask("ab", "before", linked=True)
-    pairs.done("ab")
+    pairs = LinkCoordinator()
+    pairs.request("ab", "before", linked=True)
+    pairs.on_step_done("ab")
     return pairs
 
 
 def test_link_and_unlink_return_the_matching_actions():
-    pairs = Pairs()
-    assert pairs.ask("ab", 1, linked=True) == [Join("ab", 1)]
-    assert pairs.done("ab") == [Answer(1)]
+    pairs = LinkCoordinator()
+    assert pairs.request("ab", 1, linked=True) == [CreateLink("ab", 1)]
+    assert pairs.on_step_done("ab") == [CompleteRequest(1)]
     assert len(pairs) == 1
-    assert pairs.ask("ab", 2, linked=False) == [Part("ab")]
-    assert pairs.done("ab") == [Undo("ab"), Answer(2)]
+    assert pairs.request("ab", 2, linked=False) == [RemoveLink("ab")]
+    assert pairs.on_step_done("ab") == [RemoveLocalHalf("ab"), CompleteRequest(2)]
     assert len(pairs) == 0
 
 
 def test_redundant_request_is_answered_immediately():
     pairs = linked()
-    assert pairs.ask("ab", 1, linked=True) == [Answer(1)]
-    assert Pairs().ask("ab", 1, linked=False) == [Answer(1)]
+    assert pairs.request("ab", 1, linked=True) == [CompleteRequest(1)]
+    assert LinkCoordinator().request("ab", 1, linked=False) == [CompleteRequest(1)]
 
 
 def test_requests_are_processed_in_order():
-    pairs = Pairs()
-    assert pairs.ask("ab", 1, linked=True) == [Join("ab", 1)]
-    assert pairs.ask("ab", 2, linked=False) == []
-    assert pairs.ask("ab", 3, linked=False) == []
-    assert pairs.ask("ab", 4, linked=True) == []
-    assert pairs.ask("cd", 5, linked=True) == [Join("cd", 5)]  # other pairs are not blocked
-    assert pairs.done("ab") == [Answer(1), Part("ab")]
-    assert pairs.done("ab") == [Undo("ab"), Answer(2), Answer(3), Join("ab", 4)]
-    assert pairs.done("ab") == [Answer(4)]
+    pairs = LinkCoordinator()
+    assert pairs.request("ab", 1, linked=True) == [CreateLink("ab", 1)]
+    assert pairs.request("ab", 2, linked=False) == []
+    assert pairs.request("ab", 3, linked=False) == []
+    assert pairs.request("ab", 4, linked=True) == []
+    assert pairs.request("cd", 5, linked=True) == [CreateLink("cd", 5)]  # other pairs are not blocked
+    assert pairs.on_step_done("ab") == [CompleteRequest(1), RemoveLink("ab")]
+    assert pairs.on_step_done("ab") == [
+        RemoveLocalHalf("ab"),
+        CompleteRequest(2),
+        CompleteRequest(3),
+        CreateLink("ab", 4),
+    ]
+    assert pairs.on_step_done("ab") == [CompleteRequest(4)]
 
 
 def test_refused_link_leaves_no_state():
-    pairs = Pairs()
-    pairs.ask("ab", 1, linked=True)
-    pairs.ask("ab", 2, linked=True)
-    assert pairs.refused("ab", WRONG) == [Undo("ab"), Answer(1, WRONG), Join("ab", 2)]
-    assert pairs.refused("ab", WRONG) == [Undo("ab"), Answer(2, WRONG)]
+    pairs = LinkCoordinator()
+    pairs.request("ab", 1, linked=True)
+    pairs.request("ab", 2, linked=True)
+    assert pairs.on_step_refused("ab", WRONG) == [
+        RemoveLocalHalf("ab"),
+        CompleteRequest(1, WRONG),
+        CreateLink("ab", 2),
+    ]
+    assert pairs.on_step_refused("ab", WRONG) == [RemoveLocalHalf("ab"), CompleteRequest(2, WRONG)]
     assert len(pairs) == 0
 
 
 def test_refused_unlink_leaves_the_pair_linked():
     pairs = linked()
-    assert pairs.ask("ab", 1, linked=False) == [Part("ab")]
-    assert pairs.refused("ab", WRONG) == [Answer(1, WRONG)]
-    assert pairs.ask("ab", 2, linked=False) == [Part("ab")]
+    assert pairs.request("ab", 1, linked=False) == [RemoveLink("ab")]
+    assert pairs.on_step_refused("ab", WRONG) == [CompleteRequest(1, WRONG)]
+    assert pairs.request("ab", 2, linked=False) == [RemoveLink("ab")]
 
 
 def test_connection_loss_during_a_link_request_removes_the_link_state():
     """For a link request this is not an error: it acts like a link to an ended process."""
-    pairs = Pairs()
-    pairs.ask("ab", 1, linked=True)
-    assert pairs.lost("ab", WRONG) == [End("ab"), Answer(1)]
+    pairs = LinkCoordinator()
+    pairs.request("ab", 1, linked=True)
+    assert pairs.on_connection_lost("ab", WRONG) == [KillLinkedProcess("ab"), CompleteRequest(1)]
     pairs = linked()
-    pairs.ask("ab", 1, linked=False)
-    assert pairs.lost("ab", WRONG) == [End("ab"), Answer(1, WRONG)]
+    pairs.request("ab", 1, linked=False)
+    assert pairs.on_connection_lost("ab", WRONG) == [KillLinkedProcess("ab"), CompleteRequest(1, WRONG)]
     assert len(pairs) == 0
 
 
 def test_process_exit_removes_the_pair():
     pairs = linked()
-    pairs.over("ab")
+    pairs.on_half_removed("ab")
     assert len(pairs) == 0
-    pairs.over("ab")  # unknown pair: no effect
+    pairs.on_half_removed("ab")  # unknown pair: no effect
     pairs = linked()
-    assert pairs.ask("ab", 1, linked=False) == [Part("ab")]
-    pairs.over("ab")
-    assert pairs.done("ab") == [Undo("ab"), Answer(1)]
+    assert pairs.request("ab", 1, linked=False) == [RemoveLink("ab")]
+    pairs.on_half_removed("ab")
+    assert pairs.on_step_done("ab") == [RemoveLocalHalf("ab"), CompleteRequest(1)]
     assert len(pairs) == 0
-    pairs.ask("ab", 1, linked=True)
-    pairs.over("ab")  # during a join
-    assert pairs.done("ab", stands=False) == [Answer(1)]
+    pairs.request("ab", 1, linked=True)
+    pairs.on_half_removed("ab")  # during a join
+    assert pairs.on_step_done("ab", stands=False) == [CompleteRequest(1)]
     assert len(pairs) == 0
 
 
 def test_cancelling_requests_still_completes_the_one_in_progress():
-    pairs = Pairs()
-    pairs.ask("ab", 1, linked=True)
-    pairs.ask("ab", 2, linked=False)
+    pairs = LinkCoordinator()
+    pairs.request("ab", 1, linked=True)
+    pairs.request("ab", 2, linked=False)
     pairs.withdraw("ab", 1)
     pairs.withdraw("ab", 2)
     pairs.withdraw("cd", 3)
-    assert pairs.done("ab") == [Answer(1)]
-    assert pairs.ask("ab", 4, linked=True) == [Answer(4)]
+    assert pairs.on_step_done("ab") == [CompleteRequest(1)]
+    assert pairs.request("ab", 4, linked=True) == [CompleteRequest(4)]
 
 
 def test_unexpected_completion_is_an_internal_error():
-    for pairs in (Pairs(), linked()):
+    for pairs in (LinkCoordinator(), linked()):
         with pytest.raises(InternalError, match="no step is in progress"):
-            pairs.done("ab")
+            pairs.on_step_done("ab")
 
 
 # --- two nodes ---

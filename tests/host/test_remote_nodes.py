@@ -361,9 +361,9 @@ async def test_process_reference_lives_as_long_as_its_holder(world):
     reference = bytes((await one.capability.address()).reference)
     assert bytes((await one.capability.address()).reference) == reference
     remote_nodes = world.nodes[0].guests.remote_nodes
-    assert remote_nodes.addressed(reference).process.pid == one.pid
+    assert remote_nodes.find_by_reference(reference).process.pid == one.pid
     del one
-    await until(lambda: remote_nodes.addressed(reference) is None)
+    await until(lambda: remote_nodes.find_by_reference(reference) is None)
 
 
 async def test_cross_node_link_outside_a_cluster_is_unimplemented():

@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 from cluster_of_nodes import CAP, Place, all_see_all
-from programs_of_nodes import Program, found
+from programs_of_nodes import Program, introduced_capability
 
 from wetware import Node
 from wetware.capnp.client import hook_of
@@ -34,7 +34,10 @@ class Two:
                 stack.push_async_callback(program.vat.close)
             for at, program in enumerate(self.programs):
                 await program.connection.bootstrap(CapStore).set(
-                    id="other", cap=await found(self.nodes[1 - at], self.programs[1 - at], self.nodes[at])
+                    id="other",
+                    cap=await introduced_capability(
+                        self.nodes[1 - at], self.programs[1 - at], self.nodes[at]
+                    ),
                 )
             self._exits = stack.pop_all()
         return self
@@ -119,7 +122,9 @@ async def test_only_the_original_peer_can_resume_a_capability(two):
     }
 
     def given(peer):
-        told = [one for name, numbers in exports.items() for one in resumption.give(peer, name, numbers)]
+        told = [
+            one for name, numbers in exports.items() for one in resumption.resume_exports(peer, name, numbers)
+        ]
         return [one.keys() for one in told].count({"capability"})
 
     assert given(two.clusters[1].me) == 0

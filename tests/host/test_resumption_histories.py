@@ -9,7 +9,7 @@ import random
 
 import pytest
 from cluster_of_nodes import CAP, Place, all_see_all
-from programs_of_nodes import Program, found
+from programs_of_nodes import Program, introduced_capability
 
 from wetware import Node
 from wetware.capnp.client import hook_of
@@ -39,7 +39,7 @@ class Member:
 
     async def meet(self, other):
         """Acquire the other member's program, and the capability that it gives to this one."""
-        program = (await found(other.node, other.program, self.node))._as(CapStore)
+        program = (await introduced_capability(other.node, other.program, self.node))._as(CapStore)
         given = (await program.get(id=f"raft for {self.number}")).cap
         self.program.kept[f"raft {other.number}"] = given._as(Raft)
 
@@ -72,7 +72,7 @@ class History:
             return []
 
         one.cluster.membership.addresses = forgotten
-        one.cluster.peers.cut(other.cluster.me, "the node is dead")
+        one.cluster.peers.abort_connections(other.cluster.me, "the node is dead")
 
     async def agree(self, value):
         """Commit a value through any member."""

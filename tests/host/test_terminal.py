@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from cluster_of_nodes import CAP, Idle, Place, all_see_all, until
+from cluster_of_nodes import CAP, IdleNode, Place, all_see_all, until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.login import AccountSigner
@@ -190,7 +190,7 @@ async def test_invalid_node_options_are_rejected():
         ({"runtime": False}, "needs a cluster key"),
     ):
         with pytest.raises(LocalError, match=story):
-            async with Cluster(Idle(), **options):
+            async with Cluster(IdleNode(), **options):
                 pass
 
 

@@ -82,7 +82,7 @@ async def test_deleted_name_is_not_reported_as_a_lost_provider_when_watch_events
         """Receive no events."""
 
     monkeypatch.setattr(cluster_names.ClusterNames, "_follow", never)
-    nodes, key = Nodes(tmp_path), cluster_names.RECORDS + "cluster/stamp"
+    nodes, key = Nodes(tmp_path), cluster_names.RECORD_PREFIX + "cluster/stamp"
     await nodes.start("anna")
     try:
         node = nodes.running["anna"][0]
@@ -135,7 +135,7 @@ async def test_name_is_set_again_after_its_lease_expires(stores):
     watch = cleo.watch("cluster/")
     before = await wait_for_state(watch, "live")
     store = stores["nodes"].running["cleo"][0].guests.store
-    [record], _ = await store.get([cluster_names.RECORDS + "cluster/stamp"])
+    [record], _ = await store.get([cluster_names.RECORD_PREFIX + "cluster/stamp"])
     await store.end([record.lease])
     # The state "lost" may never be seen: etcd batches events, and a watch reports only the last state.
     assert (await wait_for_state(watch, "live")).version > before.version

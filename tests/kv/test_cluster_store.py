@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 from etcd_server import HAS_ETCD, etcd_server
-from started_nodes import Started
+from started_nodes import StartedNode
 from store_nodes import Nodes
 
 from wetware import Cluster, Node, RemoteNode, connect
@@ -59,7 +59,9 @@ async def test_all_nodes_share_one_store(nodes):
     await nodes.voters("anna", "bert", "cleo")
     for store in (*stores, guest):
         assert [item.version async for item in store.items("a/")] == versions
-    records = Store(nodes.running["dora"][0].guests.store.service.own("work/"))  # internal records
+    records = Store(
+        nodes.running["dora"][0].guests.store.service.internal_handle("work/")
+    )  # internal records
     await records.put("a", "1")
     assert (await records.get("a")).value == b"1"
 
@@ -160,7 +162,9 @@ async def test_replica_waiting_for_a_quorum_is_not_reported_empty(nodes):
     for name in list(nodes.running):
         await nodes.stop(name)
     await nodes.start("anna")
-    assert not nodes.running["anna"][0].guests.store.copy.empty  # otherwise it could yield to another store
+    assert not nodes.running["anna"][
+        0
+    ].guests.store.replica_state.empty  # otherwise it could yield to another store
 
 
 async def write_until_error(store):
@@ -220,7 +224,7 @@ async def test_leases_of_a_killed_node_end_immediately(tmp_path):
     async with contextlib.AsyncExitStack() as stack:
         started = []
         for number in range(3):
-            started.append(await Started.start(tmp_path, "--data", str(tmp_path / str(number))))
+            started.append(await StartedNode.start(tmp_path, "--data", str(tmp_path / str(number))))
             stack.push_async_callback(started[-1].end)
         runtime = RuntimeDirectory(tmp_path / "run")
         clients = [

@@ -5,14 +5,14 @@ import shutil
 import pytest
 
 from wetware.errors import LocalError
-from wetware.kv.copy_directory import CopyDirectory, Identity
 from wetware.kv.core.history import Lineage
+from wetware.kv.replica_directory import Identity, ReplicaDirectory
 
 
 @pytest.fixture
 def directory(tmp_path):
-    directory = CopyDirectory(tmp_path)
-    directory.begin(Identity("ab", 1, founder=True))
+    directory = ReplicaDirectory(tmp_path)
+    directory.create(Identity("ab", 1, founder=True))
     directory.log().close()
     directory.save_history({1: Lineage().started("token", "peer", "")})
     return directory
@@ -36,8 +36,8 @@ def test_missing_files_do_not_start_an_empty_store(directory, tmp_path):
 
 
 def test_quarantined_replica_directory_is_never_overwritten(directory, tmp_path):
-    first = directory.put_aside("diverged")
+    first = directory.move_to_backup("diverged")
     for member in (2, 3, 4):
-        directory.begin(Identity("ab", member, founder=False))
-    assert directory.set_aside() == {first: "diverged"}
+        directory.create(Identity("ab", member, founder=False))
+    assert directory.set_aside_replicas() == {first: "diverged"}
     assert sorted(path.name for path in tmp_path.glob("store.*")) == ["store.before", "store.before.2"]

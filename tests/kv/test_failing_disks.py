@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from wetware.errors import BrokenError, ClosedError
-from wetware.kv import Store, store_copy
+from wetware.kv import Store, local_replica
 from wetware.kv.cluster_store import ClusterStore
-from wetware.kv.copy_directory import CopyDirectory
+from wetware.kv.replica_directory import ReplicaDirectory
 from wetware.raft.log import DurableLog
 from wetware.raft.testing.disk import SimulatedDisk
 
@@ -18,14 +18,14 @@ from wetware.raft.testing.disk import SimulatedDisk
 async def place(tmp_path, monkeypatch):
     """Yield the store of a standalone node, and its simulated disk."""
     disk = SimulatedDisk(random.Random(1))
-    monkeypatch.setattr(CopyDirectory, "log", lambda _: DurableLog.open(disk))
+    monkeypatch.setattr(ReplicaDirectory, "log", lambda _: DurableLog.open(disk))
     cluster_store = ClusterStore(tmp_path, SimpleNamespace())
     yield SimpleNamespace(disk=disk, store=Store(cluster_store.service.handle()))
     await cluster_store.close()
 
 
 async def test_full_disk_fails_writes_until_space_is_freed(place, monkeypatch):
-    monkeypatch.setattr(store_copy, "REOPEN_AFTER_SECONDS", 0.0)
+    monkeypatch.setattr(local_replica, "REOPEN_AFTER_SECONDS", 0.0)
     await place.store.put("first", "x")
     place.disk.capacity = sum(len(place.disk.contents(name)) for name in place.disk.names()) + 200_000
     written = []
@@ -47,7 +47,7 @@ async def test_full_disk_fails_writes_until_space_is_freed(place, monkeypatch):
 
 async def test_slow_disk_is_logged_once(place, caplog, monkeypatch):
     await place.store.put("first", "x")
-    monkeypatch.setattr("wetware.raft.node.writer.SLOW", 0.01)
+    monkeypatch.setattr("wetware.raft.node.writer.SLOW_WRITE_SECONDS", 0.01)
     place.disk.watch = lambda operation, _: time.sleep(0.05 * (operation == "sync"))
     assert [await place.store.put(str(number), "x") for number in range(3)] == [2, 3, 4]
     assert (await place.store.get("first")).version == 1

@@ -6,68 +6,68 @@ import pytest
 
 from wetware.errors import BrokenError
 from wetware.kv.core.group import (
+    DEFAULT_VOTER_COUNT,
     LARGE_CLUSTER_NODES,
     LARGE_CLUSTER_VOTERS,
     LOST_AFTER_SECONDS,
-    VOTERS,
     Change,
-    Copy,
+    ReplicaState,
     Route,
     TwoStoresError,
-    must_yield,
+    choose_route,
+    must_drop_replica,
     next_change,
-    where,
 )
 
-FREE = Copy()
+FREE = ReplicaState()
 
 
 def full(store, member=1):
-    return Copy(store, member, empty=False)
+    return ReplicaState(store, member, empty=False)
 
 
 def test_replica_state_round_trips_through_metadata():
-    for copy in (FREE, Copy("ab12", 0xFFFF, empty=True), full("cd", 3)):
-        assert Copy.of(["ww.load=1", f"ww.store={copy}"]) == copy
-    assert Copy.of(["ww.load=1"]) is None
-    assert Copy.of(["ww.store=a newer form"]) is None
+    for copy in (FREE, ReplicaState("ab12", 0xFFFF, empty=True), full("cd", 3)):
+        assert ReplicaState.from_meta(["ww.load=1", f"ww.store={copy}"]) == copy
+    assert ReplicaState.from_meta(["ww.load=1"]) is None
+    assert ReplicaState.from_meta(["ww.store=a newer form"]) is None
 
 
 def test_smallest_peer_id_creates_the_store():
     copies = {"bert": FREE, "cleo": FREE, "dora": FREE}
-    assert where("bert", copies) == Route("found")
-    assert where("cleo", copies) == Route("ask", ("bert",))
-    assert where("a node without a directory", copies) == Route("ask", ("bert",))
+    assert choose_route("bert", copies) == Route("found")
+    assert choose_route("cleo", copies) == Route("ask", ("bert",))
+    assert choose_route("a node without a directory", copies) == Route("ask", ("bert",))
 
 
 def test_requests_are_routed_to_replicas():
     copies = {"anna": FREE, "bert": full("s1"), "cleo": full("s1", 2)}
-    assert where("bert", copies) == Route("here")
-    assert where("anna", copies) == Route("at", ("bert", "cleo"))
+    assert choose_route("bert", copies) == Route("here")
+    assert choose_route("anna", copies) == Route("at", ("bert", "cleo"))
 
 
 def test_cluster_without_data_directories_raises():
     with pytest.raises(BrokenError, match="--data"):
-        where("anna", {})
+        choose_route("anna", {})
 
 
 def test_empty_or_superseded_store_is_replaced_by_the_other_store():
-    empty_a, empty_b = Copy("a", 1), Copy("b", 1)
-    assert must_yield(empty_a, full("b"))
-    assert not must_yield(full("b"), empty_a)
-    assert must_yield(empty_b, empty_a)
-    assert not must_yield(empty_a, empty_b)
-    assert not must_yield(full("a"), full("b"))
-    assert must_yield(full("a"), full("b"), replaced=["a"])
-    assert not must_yield(full("a", 1), full("a", 2))
+    empty_a, empty_b = ReplicaState("a", 1), ReplicaState("b", 1)
+    assert must_drop_replica(empty_a, full("b"))
+    assert not must_drop_replica(full("b"), empty_a)
+    assert must_drop_replica(empty_b, empty_a)
+    assert not must_drop_replica(empty_a, empty_b)
+    assert not must_drop_replica(full("a"), full("b"))
+    assert must_drop_replica(full("a"), full("b"), replaced=["a"])
+    assert not must_drop_replica(full("a", 1), full("a", 2))
 
 
 def test_two_stores_with_data_raise_an_error():
     copies = {"anna": full("s1"), "bert": full("s2")}
     for peer in copies:
         with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):
-            where(peer, copies)
-    assert where("bert", {"anna": Copy("s1", 1), "bert": full("s2")}) == Route("here")
+            choose_route(peer, copies)
+    assert choose_route("bert", {"anna": ReplicaState("s1", 1), "bert": full("s2")}) == Route("here")
 
 
 class Group:
@@ -160,7 +160,7 @@ def test_a_lost_voter_is_replaced():
     assert next_change("s", group.voters, [], group.copies, group.silent) is None
     group.silent[2] = LOST_AFTER_SECONDS
     assert next_change("s", group.voters, [], group.copies, group.silent) == Change("learner", "dora", 0)
-    assert group.settle() >= VOTERS
+    assert group.settle() >= DEFAULT_VOTER_COUNT
     assert group.voters == [1, 3, 4]
 
 
@@ -197,7 +197,7 @@ def test_group_settles_after_random_joins_and_departures(seed):
     for _ in range(40):
         group.settle()
         reachable = [m for m in group.voters if m not in group.silent]
-        assert len(group.learners) <= 1 or len(group.voters) < VOTERS
+        assert len(group.learners) <= 1 or len(group.voters) < DEFAULT_VOTER_COUNT
         here = list(group.copies)
         choice = rng.random()
         if choice < 0.4 and len(reachable) > len(group.voters) // 2 + 1:
@@ -212,8 +212,8 @@ def test_group_settles_after_random_joins_and_departures(seed):
     nodes, voters = len(group.copies), len(group.voters)
     if nodes >= LARGE_CLUSTER_NODES:
         assert voters == LARGE_CLUSTER_VOTERS
-    elif nodes >= VOTERS:
-        assert VOTERS <= voters <= LARGE_CLUSTER_VOTERS
+    elif nodes >= DEFAULT_VOTER_COUNT:
+        assert DEFAULT_VOTER_COUNT <= voters <= LARGE_CLUSTER_VOTERS
     else:
-        assert voters in (1, VOTERS)
+        assert voters in (1, DEFAULT_VOTER_COUNT)
     assert next_change("s", group.voters, group.learners, group.copies, group.silent) is None

@@ -9,8 +9,8 @@ from store_world import Host, simulated
 from wetware.cli.kv_members import read_status
 from wetware.cluster.core.policy import Grant, Policy
 from wetware.cluster.keys.key_file import ephemeral_key
-from wetware.kv.core.group import Copy
-from wetware.kv.core.inherited_voters import inherit
+from wetware.kv.core.group import ReplicaState
+from wetware.kv.core.inherited_voters import select_inherited_voters
 from wetware.kv.core.transaction import Transaction
 
 EVERYTHING = Grant(everything=True)
@@ -18,13 +18,13 @@ EVERYTHING = Grant(everything=True)
 
 def test_pre_upgrade_voter_is_recognized_only_if_exactly_one_node_claims_its_id():
     claims = {"anna": 1, "bert": 2, "cleo": 3, "impostor": 3, "learner": 4}
-    assert inherit({}, (1, 2, 3), claims, {"anna"}) == {2: "bert"}
-    assert inherit({}, (), claims, {"anna"}) == {}
+    assert select_inherited_voters({}, (1, 2, 3), claims, {"anna"}) == {2: "bert"}
+    assert select_inherited_voters({}, (), claims, {"anna"}) == {}
 
 
 def test_a_recorded_voter_keeps_its_member_id_until_it_is_granted_peering():
-    assert inherit({2: "bert"}, (1, 2), {"impostor": 2}, set()) == {2: "bert"}
-    assert inherit({2: "bert"}, (), {"bert": 2}, {"bert"}) == {}
+    assert select_inherited_voters({2: "bert"}, (1, 2), {"impostor": 2}, set()) == {2: "bert"}
+    assert select_inherited_voters({2: "bert"}, (), {"bert": 2}, {"bert"}) == {}
 
 
 @pytest.mark.slow
@@ -32,7 +32,7 @@ def test_pre_upgrade_voter_counts_for_the_quorum_but_an_impostor_does_not(monkey
     async def run(world):
         a, b, c = world.hosts
         await a.store.commit(Transaction(puts={"k": b"1"}))
-        await world.until(lambda: all(host.store.own.votes for host in world.hosts))
+        await world.until(lambda: all(host.store.own.is_voter for host in world.hosts))
         world.denied = {c.me, "impostor"}
         for host in world.hosts:
             await host.crash()
@@ -49,8 +49,8 @@ def test_pre_upgrade_voter_counts_for_the_quorum_but_an_impostor_does_not(monkey
         await b.start()
         await c.crash()
         impostor = world.named["impostor"] = Host(world, "impostor")
-        impostor.disk.begin(c.disk.identity()._replace(founder=False))
-        impostor.said = lambda: (f"ww.store={Copy(*c.disk.identity()[:2], empty=False)}",)
+        impostor.disk.create(c.disk.identity()._replace(founder=False))
+        impostor.said = lambda: (f"ww.store={ReplicaState(*c.disk.identity()[:2], empty=False)}",)
         world.hosts.append(impostor)
         await impostor.start()
         await asyncio.sleep(10)

@@ -10,10 +10,10 @@ from wetware.kv.core.entries import (
     NewerEntryError,
     apply,
     commit_entry,
-    end_entry,
     grant_entry,
     outcome_of,
     read_snapshot,
+    revoke_leases_entry,
     snapshot_parts,
 )
 from wetware.kv.core.keyspace import Keyspace
@@ -210,7 +210,7 @@ def test_random_histories_match_the_model(seed, monkeypatch):
             assert number == model.revision
         elif choice < 0.2 and model.leases:
             lease = rng.choice([*sorted(model.leases), 77777])
-            outcome_of(apply(space, end_entry([lease])))
+            outcome_of(apply(space, revoke_leases_entry([lease])))
             model.end(lease)
         elif choice < 0.25:
             parts = snapshot_parts(space.state())

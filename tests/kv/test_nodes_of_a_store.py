@@ -40,13 +40,13 @@ async def history(world, seconds):
 
     def leader():
         engines = [host.store.own.engine for host in living]
-        return next((engine for engine in engines if engine and engine.node.member.leads()), None)
+        return next((engine for engine in engines if engine and engine.node.member.is_leader()), None)
 
     def settled():
         """Three live nodes vote, and have the blobs."""
         if (engine := leader()) is None:
             return False
-        copies = [host.store.copy for host in living]
+        copies = [host.store.replica_state for host in living]
         voters = engine.node.status().voters
         return (
             len(voters) == 3
@@ -120,7 +120,7 @@ def test_partitioned_node_creates_no_second_store(monkeypatch):
 
     async def run(world):
         await world.hosts[0].store.commit(write("k", "first"))
-        await world.until(lambda: all(host.disk.known() for host in world.hosts))
+        await world.until(lambda: all(host.disk.last_store_id() for host in world.hosts))
         spare = next(host for host in world.hosts if host.disk.saved is None)
         await spare.crash()
         world.part([spare])
@@ -170,8 +170,8 @@ def test_node_not_admitted_by_the_policy_does_not_join_the_store(monkeypatch, ca
 def test_referenced_blob_must_reach_a_majority_of_the_voters(monkeypatch):
     async def run(world):
         await world.hosts[0].store.commit(write("k"))
-        await world.until(lambda: sum(host.store.own.votes for host in world.hosts) == 3)
-        voters = [host for host in world.hosts if host.store.own.votes]
+        await world.until(lambda: sum(host.store.own.is_voter for host in world.hosts) == 3)
+        voters = [host for host in world.hosts if host.store.own.is_voter]
         spare = next(host for host in world.hosts if host not in voters)
         first, second = BlobCid.of(b"first"), BlobCid.of(b"second")
         spare.disk.pins.update(dict.fromkeys((first, second), "somebody's"))

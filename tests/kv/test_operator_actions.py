@@ -55,7 +55,7 @@ def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action)
         a, b, c = world.hosts
         await put(a, "first")
         await settle(world)
-        old, member = b.disk.backup(), b.store.copy.member
+        old, member = b.disk.backup(), b.store.replica_state.member
         if action == "old copy":
             await restart(b)
             await settle(world)
@@ -68,10 +68,12 @@ def test_a_node_with_the_wrong_disk_rejoins_as_a_new_member(monkeypatch, action)
             await b.start()
         else:
             await restart(b, {"wipe": (None, {}), "clone": a.disk.backup()}.get(action, old))
-        assert await b.store.not_ready() or (b.store.own.votes and b.store.copy.member != member)
+        assert await b.store.not_ready_reason() or (
+            b.store.own.is_voter and b.store.replica_state.member != member
+        )
         await settle(world, 15)
-        assert b.store.copy.member != member
-        assert not await b.store.not_ready()
+        assert b.store.replica_state.member != member
+        assert not await b.store.not_ready_reason()
         assert not a.disk.reasons
         assert not c.disk.reasons
         await c.crash()
@@ -117,7 +119,7 @@ def test_cloned_node_found_through_a_stale_heartbeat_is_not_added_as_a_member(mo
         a, b, c = world.hosts
         await put(a, "first")
         await settle(world)
-        guard, original, stale = c.store.own.guard, a.store.copy.member, b.store.copy.member
+        guard, original, stale = c.store.own.guard, a.store.replica_state.member, b.store.replica_state.member
         clone = guard.history | {original: guard.history[original].started("token", b.me, "")}
         assert not await guard.receive(b.me, stale, encode(clone))
         assert guard.history[original].peer == a.me
@@ -131,20 +133,20 @@ def test_removal_keeps_the_quorum(monkeypatch):
         a, b, c = world.hosts
         await put(a, "first")
         await settle(world)
-        operations, first = a.store.service.operations, b.store.copy.member
+        operations, first = a.store.service.operations, b.store.replica_state.member
         await operations.remove(first)
         await settle(world)
-        assert b.store.copy.member != first
-        dead = c.store.copy.member
+        assert b.store.replica_state.member != first
+        dead = c.store.replica_state.member
         await c.crash()
         await asyncio.sleep(5)
         with pytest.raises(LocalError, match="without a quorum"):
-            await operations.remove(b.store.copy.member)
+            await operations.remove(b.store.replica_state.member)
         await operations.remove(dead)
         assert len((await operations.status())["nodes"]) == 2
         await c.start()
         await settle(world)
-        assert c.store.copy.member != dead
+        assert c.store.replica_state.member != dead
 
     simulated(monkeypatch, 1, 3, run)
 
@@ -190,8 +192,8 @@ def test_recovery_through_a_spare_uses_the_newest_replica(monkeypatch):
     async def run(world):
         await put(world.hosts[0], "first")
         await settle(world, 60, voters=5)
-        stale, newest, *lost = [host for host in world.hosts if host.store.own.votes]
-        spare = next(host for host in world.hosts if not host.store.own.votes)
+        stale, newest, *lost = [host for host in world.hosts if host.store.own.is_voter]
+        spare = next(host for host in world.hosts if not host.store.own.is_voter)
         await stale.crash()
         await asyncio.sleep(3)
         await put(newest, "second")
@@ -200,7 +202,7 @@ def test_recovery_through_a_spare_uses_the_newest_replica(monkeypatch):
             await host.crash()
         await stale.start()
         await asyncio.sleep(5)
-        assert await spare.store.recover() == newest.store.copy.store
+        assert await spare.store.recover() == newest.store.replica_state.store
         assert await keys(spare) == {"first", "second"}
 
     simulated(monkeypatch, 1, 7, run)
@@ -210,10 +212,10 @@ def test_a_node_whose_replica_has_failed_is_not_ready(monkeypatch):
     async def run(world):
         [host] = world.hosts
         await put(host, "first")
-        assert not await host.store.not_ready()
+        assert not await host.store.not_ready_reason()
         with monkeypatch.context() as patched:
             patched.setattr(type(host.store.own), "failure", "no space left")
-            assert await host.store.not_ready() == "no space left"
-        assert not await host.store.not_ready()
+            assert await host.store.not_ready_reason() == "no space left"
+        assert not await host.store.not_ready_reason()
 
     simulated(monkeypatch, 1, 1, run)

@@ -54,7 +54,7 @@ async def test_handle_can_be_restricted_but_not_widened(store):
 )
 async def test_grants_limit_reads_and_writes_by_prefix(service, store, names, reads, writes):
     await store.commit(put={"jobs/1": "x", "other": "x"})
-    granted = Store(service.granted("ada", Grant(frozenset(names))))
+    granted = Store(service.handle_for_grant("ada", Grant(frozenset(names))))
     for key in ("jobs/1", "other"):
         for allowed, call in ((key in reads, granted.get(key)), (key in writes, granted.put(key, "y"))):
             if allowed:
@@ -65,11 +65,11 @@ async def test_grants_limit_reads_and_writes_by_prefix(service, store, names, re
 
 
 async def test_grant_without_the_store_gives_no_handle(service):
-    assert service.granted("ada", Grant(frozenset({"blobs"}))) is None
+    assert service.handle_for_grant("ada", Grant(frozenset({"blobs"}))) is None
 
 
 async def test_listing_a_partly_granted_prefix_is_rejected(service, store):
-    granted = Store(service.granted("ada", Grant(frozenset({"store:read:jobs/"}))))
+    granted = Store(service.handle_for_grant("ada", Grant(frozenset({"store:read:jobs/"}))))
     assert await keys(granted, "jobs/") == []
     with pytest.raises(RemoteError, match="may not read ''"):
         await keys(granted)
@@ -77,7 +77,7 @@ async def test_listing_a_partly_granted_prefix_is_rejected(service, store):
 
 async def test_transaction_cannot_compare_an_unreadable_key(service, store):
     await store.put("secret", "x")
-    granted = Store(service.granted("ada", Grant(frozenset({"store:jobs/"}))))
+    granted = Store(service.handle_for_grant("ada", Grant(frozenset({"store:jobs/"}))))
     with pytest.raises(RemoteError, match="may not read 'secret'"):
         await granted.commit(expect={"secret": 1}, put={"jobs/1": "x"})
 

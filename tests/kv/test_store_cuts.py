@@ -6,10 +6,10 @@ import sys
 import time
 
 import pytest
-from network_namespaces import Network, why_not
+from network_namespaces import Network, unavailable_reason
 from node_fleet import finish
 
-WHY_NOT = why_not()
+WHY_NOT = unavailable_reason()
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 
 WRITER = """

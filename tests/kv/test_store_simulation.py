@@ -11,15 +11,15 @@ from wetware.kv.core import keyspace
 from wetware.kv.core.entries import (
     apply,
     commit_entry,
-    end_entry,
     grant_entry,
     outcome_of,
     read_snapshot,
+    revoke_leases_entry,
     snapshot_parts,
 )
 from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.raft.testing import server, simulate
-from wetware.raft.testing.machine import KeyValues
+from wetware.raft.testing.machine import KeyValueMachine
 
 
 class Watcher:
@@ -48,7 +48,7 @@ class Watcher:
         self.since = revision
 
 
-class StoreMachine(KeyValues):
+class StoreMachine(KeyValueMachine):
     """Runs the simulator's commands as transactions, and grants and ends leases between them."""
 
     def __init__(self, waits=lambda: False, watcher=None):
@@ -75,7 +75,7 @@ class StoreMachine(KeyValues):
             assert self.watcher.leases.setdefault(number, (before, key)) == (before, key)
             self.commit(Transaction(puts={f"held/{before % 4}": b"x"}, lease=number))
         if before % 5 == 0 and self.space.leases:
-            apply(self.space, end_entry([min(self.space.leases)]))
+            apply(self.space, revoke_leases_entry([min(self.space.leases)]))
         self.note(before)
         return answer
 
@@ -117,7 +117,9 @@ def run(seeds, monkeypatch, steps=2000):
     for seed in seeds:
         watcher = Watcher()
         monkeypatch.setattr(
-            server, "KeyValues", lambda waits=lambda: False, watcher=watcher: StoreMachine(waits, watcher)
+            server,
+            "KeyValueMachine",
+            lambda waits=lambda: False, watcher=watcher: StoreMachine(waits, watcher),
         )
         result = simulate(seed, steps)
         assert result.count["operations"]

@@ -24,7 +24,7 @@ async def services(engine):
 def granted(service, account, **limits):
     limits = {name.replace("_", "/"): limit for name, limit in limits.items()}
     grant = Grant(frozenset({"store"}), limits=AccountLimits(store=limits or {"": LIMIT_BYTES}))
-    return Store(service.granted(account, grant))
+    return Store(service.handle_for_grant(account, grant))
 
 
 async def test_limit_error_names_the_account_and_the_remedy(services):
@@ -101,7 +101,7 @@ async def test_limited_account_writes_at_most_64_keys_per_transaction(services):
 
 
 async def test_internal_records_are_hidden_from_accounts(services):
-    store, node = granted(services[0], "ada"), Store(services[0].whole())
+    store, node = granted(services[0], "ada"), Store(services[0].peer_handle())
     await node.commit(put={"\0a": "x", ".ww/names/cluster/x": "x", "+": "1", "b": "2"})
     assert [item.key async for item in store.items()] == ["+", "b"]
     assert [item.key async for item in store.items(".")] == []

@@ -12,7 +12,7 @@ from web_server import WebServer
 from wetware import Http, Node, exported, leash
 from wetware.capnp.client import Client, hook_of
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.approvals.local import questions_here
+from wetware.leashes.approvals.local import local_approval_requests
 from wetware.leashes.calls import LeashedCall, sanitize
 from wetware.schema.core_capnp import Executor
 from wetware.schema.host_object_capnp import HostObject
@@ -143,8 +143,8 @@ class TestAPersonDecides:
         monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
 
     async def question(self):
-        while not (found := await questions_here().list()):
-            await questions_here().changed()
+        while not (found := await local_approval_requests().list()):
+            await local_approval_requests().changed()
         return found[0]
 
     async def test_call_waits_for_approval_after_the_threshold(self):
@@ -157,7 +157,7 @@ class TestAPersonDecides:
             question = await self.question()
             assert (question.to, str(question)) == ("ada", "email('eve', password=…)")
             assert await call(held.client, "find", "tea") == "tea"
-            assert await questions_here().answer(question.id, answer)
+            assert await local_approval_requests().answer(question.id, answer)
             assert await waiting == result
         assert len(shop.sent) == 3
 
@@ -169,7 +169,7 @@ class TestAPersonDecides:
         waiting.cancel()
         await asyncio.wait([waiting])
         await until(lambda: not held._membrane.under_way)
-        await questions_here().answer(question.id, True)
+        await local_approval_requests().answer(question.id, True)
         assert not shop.sent
         assert await call(held.client, "email", "ada") == 1
 
@@ -181,7 +181,7 @@ class TestAPersonDecides:
         for asked in (waiting, call(held.client, "email", "bob")):
             with pytest.raises(WetwareError, match="revoked"):
                 await asked
-        assert not await questions_here().list()
+        assert not await local_approval_requests().list()
 
 
 async def test_derived_capabilities_share_the_call_limit():

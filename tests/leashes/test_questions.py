@@ -11,18 +11,18 @@ from wetware.capnp.rpc.exceptions import FailedError
 from wetware.cluster.core.policy import Policy
 from wetware.errors import LimitError
 from wetware.leashes.approvals import local
-from wetware.leashes.approvals.cluster_questions import ClusterQuestions
-from wetware.leashes.approvals.doors import Doors
-from wetware.leashes.approvals.local import questions_here
+from wetware.leashes.approvals.cluster_questions import ClusterApprovals
+from wetware.leashes.approvals.control_sockets import ControlConnections
+from wetware.leashes.approvals.local import local_approval_requests
 from wetware.leashes.approvals.open_questions import (
     MAX_PER_ACCOUNT,
     MAX_PER_REQUESTER,
     RETENTION_SECONDS,
-    OpenQuestions,
+    PendingApprovals,
 )
 from wetware.leashes.approvals.question import Question
 from wetware.leashes.approvals.server import QuestionsServer, RemoteQuestions
-from wetware.leashes.approvals.sources import AddresseeFilter, Several
+from wetware.leashes.approvals.sources import AddresseeFilter, MergedSource
 from wetware.schema.questions_capnp import Questions
 
 
@@ -33,7 +33,7 @@ def clock():
 
 @pytest.fixture
 def questions(clock):
-    return OpenQuestions(lambda: clock[0])
+    return PendingApprovals(lambda: clock[0])
 
 
 async def asked(questions, what, *, to="ada", **more):
@@ -136,7 +136,7 @@ class Broken:
 
 async def test_failing_source_does_not_hide_other_sources(questions):
     waiting = await asked(questions, "refund?")
-    several = Several(lambda: {"anna": Broken(), "bert": questions})
+    several = MergedSource(lambda: {"anna": Broken(), "bert": questions})
     (question,) = await several.list()
     assert several.silent == ["anna: it burns"]
     assert await several.answer(question.id, True)
@@ -168,13 +168,13 @@ async def test_changes_are_notified_over_a_connection(questions):
 async def test_user_answers_through_the_control_socket(tmp_path, monkeypatch):
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path / ("long" * 20)))
     monkeypatch.setattr(local.getpass, "getuser", lambda: "ada")
-    here = questions_here()
+    here = local_approval_requests()
     waiting = [await asked(here, "refund?", to=to) for to in ("", "ada", "bob")]
     folder = tmp_path / ("long" * 20) / "programs"
     await until(lambda: list(folder.glob("*.sock")))
     (folder / "killed.sock").write_bytes(b"")
-    async with Doors() as doors:
-        (door,) = (await doors.look()).values()
+    async with ControlConnections() as doors:
+        (door,) = (await doors.rescan()).values()
         source = door.questions
         for question in await source.list():
             assert await source.answer(question.id, question.to)
@@ -189,11 +189,13 @@ async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_
     ada = key_of("ada").peer
     async with Cluster(2) as cluster:
         here, there = cluster.members
-        there.questions = ClusterQuestions(Policy(names={"ada": ada}), lambda: there)
-        waiting = [await asked(questions_here(), "refund?", to=to) for to in ("ada", "bob", str(ada))]
-        source = remote(here.questions.everywhere(ada))
+        there.questions = ClusterApprovals(Policy(names={"ada": ada}), lambda: there)
+        waiting = [
+            await asked(local_approval_requests(), "refund?", to=to) for to in ("ada", "bob", str(ada))
+        ]
+        source = remote(here.questions.cluster_source(ada))
         assert [each.to for each in await source.list()] == ["ada", str(ada)]
-        assert await remote(here.questions.everywhere(key_of("eve").peer)).list() == []
+        assert await remote(here.questions.cluster_source(key_of("eve").peer)).list() == []
         here.unreachable.add(there.me)
         here.connections.clear()
         (question,) = await source.list()
@@ -206,12 +208,12 @@ async def test_requests_are_visible_from_another_node_only_to_the_addressee(tmp_
 async def test_request_made_while_the_control_socket_closes_is_visible(tmp_path, monkeypatch):
     """The request is made in every possible loop iteration."""
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path))
-    questions = questions_here()
+    questions = local_approval_requests()
 
     async def seen(doors):
-        return [each for door in (await doors.look()).values() for each in await door.questions.list()]
+        return [each for door in (await doors.rescan()).values() for each in await door.questions.list()]
 
-    async with Doors() as doors, asyncio.timeout(20):
+    async with ControlConnections() as doors, asyncio.timeout(20):
         for turns in range(20):
             first = await asked(questions, "one", to="")
             while not (found := await seen(doors)):  # noqa: ASYNC110 - doors are not told

@@ -47,12 +47,12 @@ async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
 
 async def test_closed_node_does_not_trim_the_heap(monkeypatch):
     monkeypatch.setattr(heap, "TRIM_DELAY_SECONDS", 0.0)
-    one = heap.Heap()
+    one = heap.HeapTrimmer()
     trimmed = []
     one._trim = trimmed.append
-    one.freed()
+    one.schedule_trim()
     one.close()
-    one.freed()
+    one.schedule_trim()
     await asyncio.sleep(0)
     await asyncio.sleep(0)
     assert not trimmed

@@ -10,10 +10,10 @@ from wetware.pool.core.dispatch import (
     LOST_NODE_SECONDS,
     MAX_REJECTIONS,
     NO_NODE_SECONDS,
-    Begin,
     Dispatch,
-    GiveUp,
+    FailRun,
     Run,
+    StartRun,
 )
 
 
@@ -27,13 +27,13 @@ class Story:
 
     def __init__(self, *nodes, each=None):
         self.queue, self.runs, self.now = Dispatch(each), {}, 0.0
-        self.queue.seen(nodes, 0.0)
+        self.queue.update_nodes(nodes, 0.0)
 
     def _told(self, orders):
         names = {run: name for name, run in self.runs.items()}
         return " ".join(
             f"{names[order.run]}>{order.peer}"
-            if isinstance(order, Begin)
+            if isinstance(order, StartRun)
             else f"{names[order.run]}!{order.why}"
             for order in orders
         )
@@ -42,11 +42,11 @@ class Story:
         told = []
         for name in names:
             self.runs[name] = Run(tries)
-            told.append(self._told(self.queue.ask(self.runs[name], self.now)))
+            told.append(self._told(self.queue.submit(self.runs[name], self.now)))
         return " ".join(filter(None, told))
 
     def seen(self, *nodes):
-        return self._told(self.queue.seen(nodes, self.now))
+        return self._told(self.queue.update_nodes(nodes, self.now))
 
     def __getattr__(self, what):
         return lambda name, **facts: self._told(getattr(self.queue, what)(self.runs[name], self.now, **facts))
@@ -55,7 +55,9 @@ class Story:
 def test_runs_are_dispatched_in_fifo_order():
     story = Story(node("a"), node("b"))
     assert story.ask("uvwxyz", tries=2) == "u>a v>b w>a x>b"
-    assert {name: story.queue.places().get(run) for name, run in story.runs.items() if name in "xyz"} == {
+    assert {
+        name: story.queue.queue_positions().get(run) for name, run in story.runs.items() if name in "xyz"
+    } == {
         "x": None,
         "y": 1,
         "z": 2,
@@ -145,7 +147,7 @@ def test_every_run_completes_or_fails_exactly_once(seed):
 
     def obey(orders):
         for order in orders:
-            if isinstance(order, GiveUp):
+            if isinstance(order, FailRun):
                 over[order.run] += 1
                 assert order.why != "lost" or begun[order.run] == tries[order.run]
             else:
@@ -168,25 +170,25 @@ def test_every_run_completes_or_fails_exactly_once(seed):
             begun[run] -= not may_have
             obey(queue.lost(run, now, begun=may_have))
 
-    obey(queue.seen(members(), now))
+    obey(queue.update_nodes(members(), now))
     for _ in range(300):
         now += chance.random()
         match chance.randrange(8):
             case 0 | 1 | 2:
                 run = Run(chance.randint(1, 3))
                 tries[run] = run.tries
-                obey(queue.ask(run, now))
+                obey(queue.submit(run, now))
             case 3 | 4 | 5 if on:
                 settle(chance.choice(list(on)))
             case 6:
                 peer = chance.choice(list(servers))
                 servers[peer] += 1  # it is killed and restarted
             case _:
-                obey(queue.seen(members(), now))
+                obey(queue.update_nodes(members(), now))
     while not queue.idle:
         now += 1.0
         for run in list(on):
             settle(run)
-        obey(queue.seen(members(), now))
+        obey(queue.update_nodes(members(), now))
     assert set(over) == set(tries)
     assert set(over.values()) == {1}

@@ -9,7 +9,7 @@ from collections import Counter
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from started_nodes import Started, started
+from started_nodes import StartedNode, started
 
 from wetware import Node, Serve
 from wetware.errors import LocalError, RemoteError
@@ -101,7 +101,7 @@ async def test_a_rolling_restart_loses_no_request(tmp_path, fresh):
         for number in (0, 1) * 4:
             nodes[number].process.send_signal(signal.SIGTERM)
             assert await nodes[number].process.wait() == 0
-            nodes[number] = await Started.start(tmp_path, "--meta", f"n={number}", *words)
+            nodes[number] = await StartedNode.start(tmp_path, "--meta", f"n={number}", *words)
             stack.push_async_callback(nodes[number].end)
             await asyncio.sleep(3)  # an operator waits between nodes, too
             seen = len(answers)

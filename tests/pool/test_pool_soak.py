@@ -11,7 +11,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from started_nodes import CAP, Started, started
+from started_nodes import CAP, StartedNode, started
 
 pytestmark = [pytest.mark.nightly, *PYTHON_GUESTS]
 
@@ -44,7 +44,7 @@ async def disturb(path, nodes, ends, told, over):
                 node.process.send_signal(signal.SIGCONT)
             else:
                 await node.process.communicate()
-                nodes[number] = await Started.start(path, "--meta", "n=x")
+                nodes[number] = await StartedNode.start(path, "--meta", "n=x")
                 ends.push_async_callback(nodes[number].end)
             await asyncio.sleep(1.0)
         nodes.append(nodes.pop(0))  # every node gets every kind of fault

@@ -95,8 +95,8 @@ def test_cpu_time_is_still_counted_after_the_limit_is_exceeded():
     outer, inner = Budget(cpu=2.0), Budget()
     assert spend((outer, inner), 2_000_000_000) is None
     assert spend((outer, inner), 500_000_000) == Limit("total-cpu", 2.5, 2.0)
-    assert outer.overspent
-    assert not inner.overspent
+    assert outer.is_cpu_exceeded
+    assert not inner.is_cpu_exceeded
 
 
 @pytest.mark.parametrize("seed", range(100))

@@ -3,7 +3,7 @@
 from wetware.raft.core import (
     APPEND_THREAD,
     APPLY_THREAD,
-    NOBODY,
+    NO_NODE,
     Change,
     ChangeType,
     ConfChange,
@@ -11,7 +11,7 @@ from wetware.raft.core import (
     MessageType,
     Role,
 )
-from wetware.raft.core.confchange import Misfit
+from wetware.raft.core.confchange import ConfChangeProblem
 from wetware.raft.core.tracker.progress import FlowState
 
 MESSAGE_NAMES = {
@@ -56,7 +56,7 @@ ENTRY_NAMES = {
     EntryType.CONF_CHANGE: "EntryConfChange",
     EntryType.CONF_CHANGE_V2: "EntryConfChangeV2",
 }
-TARGET_NAMES = {NOBODY: "None", APPEND_THREAD: "AppendThread", APPLY_THREAD: "ApplyThread"}
+TARGET_NAMES = {NO_NODE: "None", APPEND_THREAD: "AppendThread", APPLY_THREAD: "ApplyThread"}
 CHANGE_LETTERS = {
     "v": ChangeType.ADD_VOTER,
     "l": ChangeType.ADD_LEARNER,
@@ -65,10 +65,10 @@ CHANGE_LETTERS = {
 }
 LETTERS = {kind: letter for letter, kind in CHANGE_LETTERS.items()}
 MISFITS = {
-    Misfit.NO_VOTER: "removed all voters",
-    Misfit.MANY_VOTERS: "more than one voter changed without entering joint config",
-    Misfit.NOT_JOINT: "can't leave a non-joint config",
-    Misfit.NOTHING_TO_JOIN: "can't make a zero-voter config joint",
+    ConfChangeProblem.NO_VOTER: "removed all voters",
+    ConfChangeProblem.MANY_VOTERS: "more than one voter changed without entering joint config",
+    ConfChangeProblem.NOT_JOINT: "can't leave a non-joint config",
+    ConfChangeProblem.NOTHING_TO_JOIN: "can't make a zero-voter config joint",
 }
 
 

@@ -68,7 +68,7 @@ def test_up_to_date_compares_term_then_index(index, term, expected):
     ],
 )
 def test_first_differing_entry_is_found(first, terms, position):
-    assert log_with((1, 2), (3,))._first_new(entries(first, *terms)) == position
+    assert log_with((1, 2), (3,))._first_new_entry(entries(first, *terms)) == position
 
 
 @pytest.mark.parametrize(

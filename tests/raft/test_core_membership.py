@@ -17,7 +17,7 @@ from wetware.raft.core import (
     Snapshot,
     Transition,
 )
-from wetware.raft.core.confchange import Membership, Misfit, MisfitError
+from wetware.raft.core.confchange import ConfChangeProblem, Membership, MisfitError
 from wetware.raft.core.errors import ConfChangeError, ProtocolError, RefusedError
 
 ADD, REMOVE, LEARN = ChangeType.ADD_VOTER, ChangeType.REMOVE, ChangeType.ADD_LEARNER
@@ -124,20 +124,20 @@ def test_only_one_change_can_be_pending():
     node.acknowledge(2, 3)
     node.work()
     node.raw.propose_conf_change(ConfChange.add_voter(4))
-    assert node.raw.conf_change_misfit(ConfChange.add_voter(5)) is Misfit.PENDING
+    assert node.raw.conf_change_problem(ConfChange.add_voter(5)) is ConfChangeProblem.PENDING
     node.raw.propose_conf_change(ConfChange.add_voter(5))
     assert [entry.type for entry in pending(node)] == [EntryType.CONF_CHANGE_V2]
     assert node.log.last_index == 3, "the second one is in the log as an empty entry"
     node.work()
     node.acknowledge(2, 3)
     node.work()
-    assert node.raw.conf_change_misfit(ConfChange.add_voter(5)) is None
+    assert node.raw.conf_change_problem(ConfChange.add_voter(5)) is None
     node.raw.propose_conf_change(ConfChange.add_voter(5))
     assert len(pending(node)) == 1
 
 
 def test_follower_reports_no_pending_change():
-    assert Node().raw.conf_change_misfit(ConfChange.add_voter(4)) is None
+    assert Node().raw.conf_change_problem(ConfChange.add_voter(4)) is None
 
 
 def test_only_the_first_change_in_a_proposal_is_kept():
@@ -159,10 +159,10 @@ def test_new_leader_refuses_changes_until_its_log_is_applied():
     """The tail may hold a change that it does not know of (thesis 4.3)."""
     node = Node(storage=storage_with((1, 1), term=1))
     node.lead()
-    assert node.raw.conf_change_misfit(ConfChange.add_voter(4)) is Misfit.PENDING
+    assert node.raw.conf_change_problem(ConfChange.add_voter(4)) is ConfChangeProblem.PENDING
     node.acknowledge(2)
     node.work()
-    assert node.raw.conf_change_misfit(ConfChange.add_voter(4)) is None
+    assert node.raw.conf_change_problem(ConfChange.add_voter(4)) is None
 
 
 def test_node_with_unapplied_changes_does_not_campaign():
@@ -229,16 +229,16 @@ def test_a_change_that_leaves_no_voter_is_refused_when_it_is_proposed(wish):
     node.raw.campaign()
     node.work()
     before = node.log.last_index
-    assert node.raw.conf_change_misfit(wish) is Misfit.NO_VOTER
+    assert node.raw.conf_change_problem(wish) is ConfChangeProblem.NO_VOTER
     with pytest.raises(MisfitError) as refused:
         node.raw.propose_conf_change(wish)
-    assert refused.value.misfit is Misfit.NO_VOTER
+    assert refused.value.misfit is ConfChangeProblem.NO_VOTER
     assert "no voter" in str(refused.value)
     assert node.log.last_index == before
     node.raw.propose(b"still alive")
     node.work()
     assert node.data() == [b"still alive"]
-    assert node.raw.conf_change_misfit(ConfChange.add_voter(2)) is None
+    assert node.raw.conf_change_problem(ConfChange.add_voter(2)) is None
 
 
 def test_a_forwarded_change_that_leaves_no_voter_becomes_an_empty_entry():
@@ -269,14 +269,14 @@ def test_joint_membership_must_end_before_the_next_change():
     leader.raw.propose_conf_change(change((REMOVE, 3), transition=Transition.JOINT_EXPLICIT))
     group.settle()
     assert leader.raw.conf_state == ConfState((1, 2), (1, 2, 3))
-    assert leader.raw.conf_change_misfit(ConfChange.add_voter(4)) is Misfit.JOINT
+    assert leader.raw.conf_change_problem(ConfChange.add_voter(4)) is ConfChangeProblem.JOINT
     leader.raw.propose_conf_change(ConfChange.add_voter(4))
     group.settle()
     assert leader.raw.conf_state == ConfState((1, 2), (1, 2, 3))
     leader.raw.propose_conf_change(ConfChange.leave_joint())
     group.settle()
     assert leader.raw.conf_state == ConfState((1, 2))
-    assert leader.raw.conf_change_misfit(ConfChange.leave_joint()) is Misfit.NOT_JOINT
+    assert leader.raw.conf_change_problem(ConfChange.leave_joint()) is ConfChangeProblem.NOT_JOINT
 
 
 def test_without_validation_an_invalid_change_fails_when_applied():

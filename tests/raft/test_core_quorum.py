@@ -10,7 +10,7 @@ from wetware.errors import InternalError
 from wetware.raft.core import Change, ChangeType, ConfChange, Transition
 from wetware.raft.core.confchange import Membership, MisfitError, apply, enter_joint, leave_joint, simple
 from wetware.raft.core.errors import ConfChangeError, ProtocolError
-from wetware.raft.core.quorum import EVERYTHING, Vote, joint_index, joint_vote, majority_index, majority_vote
+from wetware.raft.core.quorum import MAX_INDEX, Vote, joint_index, joint_vote, majority_index, majority_vote
 from wetware.raft.core.tracker.inflights import Inflights
 from wetware.raft.core.tracker.progress import FlowState, Progress
 from wetware.raft.core.tracker.tracker import Tracker
@@ -32,7 +32,7 @@ def majorities(voters):
 
 def naive_index(halves, indexes):
     """Return the highest index that a majority of each half has reached."""
-    index = EVERYTHING
+    index = MAX_INDEX
     for voters in halves:
         if voters:
             reached = [min(indexes.get(voter, 0) for voter in some) for some in majorities(voters)]

@@ -10,7 +10,7 @@ from wetware.errors import BrokenError, LimitError, LocalError, RemoteError
 from wetware.raft.core import (
     APPEND_THREAD,
     APPLY_THREAD,
-    FORWARDED,
+    FORWARDED_TYPES,
     NO_LIMIT,
     ConfChange,
     Config,
@@ -498,7 +498,7 @@ def test_message_type_sets_are_consistent():
     }
     assert all(kind.name.endswith("RESP") or kind is T.UNREACHABLE for kind in RESPONSE_TYPES)
     assert {kind for kind in T if kind.name.endswith("RESP")} <= RESPONSE_TYPES
-    assert TERMLESS_TYPES < FORWARDED
+    assert TERMLESS_TYPES < FORWARDED_TYPES
     assert is_local_target(APPEND_THREAD)
     assert is_local_target(APPLY_THREAD)
     assert not is_local_target(1)

@@ -281,17 +281,17 @@ def test_heartbeat_responses_with_unknown_read_contexts_are_ignored():
     members = Membership(frozenset({1, 2, 3}))
     assert reads.add(7, 1, b"r")
     for context in (b"x", b"x" * 15, b"\0" * 7 + b"\2" + b"\0" * 8, b"\0" * 7 + b"\1" + b"\0" * 7 + b"\6"):
-        reads.answered(2, context, now=5)
+        reads.record_ack(2, context, now=5)
         assert reads.confirmed(members) == []
         assert not reads.has_lease(members, 5, 10)
-    reads.answered(2, reads.heartbeat_context(5), now=5)
+    reads.record_ack(2, reads.heartbeat_context(5), now=5)
     assert [read.context for read in reads.confirmed(members)] == [b"r"]
 
 
 def test_a_lease_can_begin_at_the_first_tick():
     reads = Reads(1, 10)
     members = Membership(frozenset({1, 2, 3}))
-    reads.answered(2, reads.heartbeat_context(0), now=0)
+    reads.record_ack(2, reads.heartbeat_context(0), now=0)
     assert reads.has_lease(members, 3, 3)
     assert not reads.has_lease(members, 4, 3)
 
@@ -301,8 +301,8 @@ def test_late_responses_do_not_override_newer_ones():
     members = Membership(frozenset({1, 2, 3}))
     old = reads.heartbeat_context(1)
     reads.add(1, 1, b"r")
-    reads.answered(2, reads.heartbeat_context(8), now=9)
-    reads.answered(2, old, now=9)
+    reads.record_ack(2, reads.heartbeat_context(8), now=9)
+    reads.record_ack(2, old, now=9)
     assert reads.has_lease(members, 9, 3)
     assert len(reads.confirmed(members)) == 1
 

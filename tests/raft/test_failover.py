@@ -28,7 +28,7 @@ def failover(seed, *, voters, thrifty):
     group = Simulation(seed, options=options)
 
     def leader():
-        return next((one for one in group.servers.values() if one.member and one.member.leads()), None)
+        return next((one for one in group.servers.values() if one.member and one.member.is_leader()), None)
 
     group.begin()
     while leader() is None:

@@ -70,7 +70,7 @@ def test_every_bit_flip_is_detected_or_harmless(close, step):
         size = len(fs.contents(name))
         for bit in range(0, size * 8, step if size < 500 else 13 * step):
             damaged = fs.copy(random.Random(0))
-            damaged.flip(name, bit)
+            damaged.flip_bit(name, bit)
             error = outcome(damaged, state)
             if error is None:
                 # Only flips outside the data are harmless: one slot of the mark (the other suffices), and
@@ -171,7 +171,7 @@ def test_damage_followed_by_later_batches_is_detected():
     contents = fs.contents(names[0])
     damaged = fs.copy(random.Random(0))
     damaged.put("acknowledged", None)
-    damaged.flip(names[0], (contents.rindex(bytes([2])) - 10) * 8)
+    damaged.flip_bit(names[0], (contents.rindex(bytes([2])) - 10) * 8)
     with pytest.raises(CorruptLogError, match="acknowledged records follow it"):
         opened(damaged)
 
@@ -260,7 +260,7 @@ def test_truncation_is_detected_if_one_copy_of_the_end_of_log_marker_is_intact()
     first = contents.index(bytes([2]) * 900) - 200
     for place in range(2):
         damaged = fs.copy(random.Random(0))
-        damaged.flip("acknowledged", (place * MARK_SIZE + 3) * 8)
+        damaged.flip_bit("acknowledged", (place * MARK_SIZE + 3) * 8)
         damaged.put(names[0], contents[:first])
         with pytest.raises(CorruptLogError, match="ends before the last acknowledged record"):
             opened(damaged)
@@ -295,7 +295,7 @@ def test_multiple_bit_flips_are_detected_or_harmless():
         damaged = fs.copy(random.Random(0))
         for _ in range(rng.randint(2, 9)):
             name = rng.choice(names)
-            damaged.flip(name, rng.randrange(len(fs.contents(name)) * 8))
+            damaged.flip_bit(name, rng.randrange(len(fs.contents(name)) * 8))
         outcome(damaged, state)
 
 
@@ -308,7 +308,7 @@ def test_bit_flip_before_the_last_batch_is_detected_without_the_end_of_log_marke
     last = contents.rindex(b"last")
     for byte in range(0, last - 90, 5):
         damaged = fs.copy(random.Random(0))
-        damaged.flip(name, byte * 8)
+        damaged.flip_bit(name, byte * 8)
         with pytest.raises(CorruptLogError):
             opened(damaged)
 
@@ -320,7 +320,7 @@ def test_entry_damaged_while_open_is_detected_on_read():
         log.save(HardState(1, 1, 0), [Entry(1, index, data=b"%03d" % index * 100)])
     for name in [name for name in fs.names() if name.endswith(".segment")]:
         at = fs.contents(name).index(b"0", 300)
-        fs.flip(name, at * 8)
+        fs.flip_bit(name, at * 8)
     refusals = []
     for index in range(1, 20):
         try:
@@ -340,9 +340,9 @@ def test_snapshot_damaged_while_open_is_detected_on_read():
     log.create_snapshot(1, ConfState((1,)), b"state")
     name = next(name for name in fs.names() if name.endswith(".snapshot"))
     for bit in range(len(fs.contents(name)) * 8):
-        fs.flip(name, bit)
+        fs.flip_bit(name, bit)
         with pytest.raises(CorruptLogError) as caught:
             log.snapshot()
         assert caught.value.file == name
-        fs.flip(name, bit)
+        fs.flip_bit(name, bit)
     assert log.snapshot().data == b"state"

@@ -6,13 +6,13 @@ import pytest
 
 from wetware.raft.core.messages import ENTRY_OVERHEAD, Entry, EntryType
 from wetware.raft.log.index import EntryIndex
-from wetware.raft.log.segments import Place
+from wetware.raft.log.segments import RecordLocation
 
 
 def fill(index, first, last, term=1, size=10, kind=EntryType.NORMAL):
     for number in range(first, last + 1):
         entry = Entry(term, number, kind, b"x" * size)
-        index.append(number, term, kind, size, Place(number // 10 + 1, number * 100), entry=entry)
+        index.append(number, term, kind, size, RecordLocation(number // 10 + 1, number * 100), entry=entry)
 
 
 def cached(index):
@@ -24,7 +24,7 @@ def test_index_returns_term_position_and_size():
     fill(index, 5, 30, term=3)
     assert (index.first, index.last) == (5, 30)
     assert [index.term(number) for number in (4, 5, 30)] == [2, 3, 3]
-    assert index.place(17) == Place(2, 1700)
+    assert index.location(17) == RecordLocation(2, 1700)
     assert index.size(17) == 10
 
 
@@ -54,17 +54,17 @@ def test_membership_changes_are_found():
     fill(index, 1, 4)
     fill(index, 5, 5, kind=EntryType.CONF_CHANGE)
     fill(index, 6, 8)
-    assert [index.holds_change(*span) for span in [(0, 4), (5, 8)]] == [False, False]
-    assert [index.holds_change(*span) for span in [(0, 5), (4, 5), (4, 8)]] == [True, True, True]
+    assert [index.has_conf_change(*span) for span in [(0, 4), (5, 8)]] == [False, False]
+    assert [index.has_conf_change(*span) for span in [(0, 5), (4, 5), (4, 8)]] == [True, True, True]
     index.truncate(6)
-    assert index.holds_change(0, 5)
+    assert index.has_conf_change(0, 5)
     index.truncate(5)
-    assert not index.holds_change(0, 8)
+    assert not index.has_conf_change(0, 8)
     fill(index, 5, 5, kind=EntryType.CONF_CHANGE_V2)
     index.drop_through(4)
-    assert index.holds_change(4, 5)
+    assert index.has_conf_change(4, 5)
     index.drop_through(5)
-    assert not index.holds_change(0, 9)
+    assert not index.has_conf_change(0, 9)
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -79,7 +79,7 @@ def test_index_matches_a_list_model(seed):
         for number, size in enumerate(sizes, first):
             entry = Entry(term, number, data=b"y" * size)
             model.append(entry)
-            index.append(number, term, 0, size, Place(term, number), entry=entry)
+            index.append(number, term, 0, size, RecordLocation(term, number), entry=entry)
         if rng.random() < 0.3 and model:
             through = rng.randint(before + 1, before + len(model))
             del model[: through - before]

@@ -9,8 +9,8 @@ from wetware.raft.log.records import (
     HEADER_SIZE,
     MARK_SIZE,
     RECORD_SIZE,
+    DurabilityMark,
     Kind,
-    Mark,
     Record,
     SegmentHeader,
     encode_batch,
@@ -139,13 +139,15 @@ def test_segment_header_round_trips_and_detects_damage():
 
 
 def test_end_of_log_marker_round_trips_and_detects_damage():
-    mark = Mark(3, 4096, 17, 0xDEAD)
+    mark = DurabilityMark(3, 4096, 17, 0xDEAD)
     data = mark.encode(b"i" * 16)
     assert len(data) == MARK_SIZE
-    assert Mark.decode(data, b"i" * 16) == mark
-    assert Mark.decode(data, b"j" * 16) is None
+    assert DurabilityMark.decode(data, b"i" * 16) == mark
+    assert DurabilityMark.decode(data, b"j" * 16) is None
     for bit in range(len(data) * 8):
         flipped = bytearray(data)
         flipped[bit // 8] ^= 1 << bit % 8
-        assert Mark.decode(bytes(flipped), b"i" * 16) is None
-    assert max(Mark(2, 99, 9, 0), Mark(3, 1, 0, 0)).sequence == 3, "marks are ordered by how far they reach"
+        assert DurabilityMark.decode(bytes(flipped), b"i" * 16) is None
+    assert max(DurabilityMark(2, 99, 9, 0), DurabilityMark(3, 1, 0, 0)).sequence == 3, (
+        "marks are ordered by how far they reach"
+    )

@@ -24,7 +24,7 @@ from wetware.raft.testing.disk import SimulatedDisk
 
 
 def leader_of(group):
-    leaders = [node for node in group.nodes.values() if node.member.leads()]
+    leaders = [node for node in group.nodes.values() if node.member.is_leader()]
     return max(leaders, key=lambda node: node.member.core.term, default=None)
 
 
@@ -137,7 +137,7 @@ async def lose(leader, written, group):
     """Partition a leader until another is elected and has done some work."""
     before = len(written)
     group.isolate(leader.id)
-    await until(lambda: any(node.member.leads() for node in group.nodes.values() if node is not leader))
+    await until(lambda: any(node.member.is_leader() for node in group.nodes.values() if node is not leader))
     await until(lambda: len(written) > before + 50)
     group.heal()
 
@@ -195,7 +195,7 @@ async def test_hanging_peer_does_not_stall_the_group():
         for number in range(200):
             await leader.put(b"a", b"%d" % number)
         assert await leader.get(b"a") == b"199"
-        assert leader.member.leads()
+        assert leader.member.is_leader()
 
 
 async def test_state_machine_exception_fails_only_the_put():
@@ -330,7 +330,7 @@ async def test_slow_state_machine_does_not_cost_leadership():
         waiting = asyncio.create_task(leader.put(b"wait", b"1"))
         before = leader.member.core._raft.now
         await until(lambda: leader.member.core._raft.now > before + 60)
-        assert (leader.status().term, leader.member.leads()) == (term, True)
+        assert (leader.status().term, leader.member.is_leader()) == (term, True)
         gate.set()
         await waiting
 
@@ -341,7 +341,7 @@ async def test_paused_member_catches_up_after_resume():
         leader.pause()
         waiting = asyncio.create_task(leader.put(b"a", b"1", timeout=60))
         others = [node for node in group.nodes.values() if node is not leader]
-        await until(lambda: any(node.member.leads() for node in others))
+        await until(lambda: any(node.member.is_leader() for node in others))
         await others[0].put(b"b", b"2")
         with pytest.raises(NoLeaderError):
             await leader.put(b"c", b"3", timeout=0.1)
@@ -363,7 +363,7 @@ async def test_stop_transfers_leadership_and_fails_pending_calls():
             await leader.put(b"a", b"1")
         with pytest.raises(StoppedError):
             leader.receive(b"")
-        await until(lambda: any(node.member.leads() for node in others))
+        await until(lambda: any(node.member.is_leader() for node in others))
         assert max(node.status().term for node in others) == term + 1
         await others[0].put(b"a", b"1")
         paused = others[1]
@@ -455,7 +455,7 @@ async def test_leadership_transfers_to_the_requested_member():
     async with group_of(1, 2, 3) as group:
         for target in (3, 1, 2):
             assert await group.nodes[target % 3 + 1].transfer(target, timeout=60) == target
-            assert group.nodes[target].member.leads()
+            assert group.nodes[target].member.is_leader()
         assert await group.nodes[2].transfer(timeout=60) != 2
 
 
@@ -486,7 +486,7 @@ async def test_members_recover_from_disk_after_restart(tmp_path):
 
 
 async def test_disk_is_written_on_the_event_loop_if_threads_are_unavailable(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.raft.node.writer._THREADS", False)
+    monkeypatch.setattr("wetware.raft.node.writer._HAS_THREADS", False)
     threads = threading.active_count()
     async with group_of(1, 2, 3, stores=lambda one: DurableLog.open(tmp_path / str(one))) as group:
         await group.nodes[2].put(b"a", b"1")

@@ -65,7 +65,7 @@ async def test_peer_without_piggyback_support_gets_a_separate_call(group):
     call = ask(node, takes=False)
     await until(lambda: peer.got)
     assert [message.type for message in peer.got] == [MessageType.PRE_VOTE_RESP]
-    node._answer_batches()  # as a tick does
+    node._acknowledge_batches()  # as a tick does
     assert not (await call).answer
 
 

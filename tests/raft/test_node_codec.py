@@ -7,7 +7,7 @@ import pytest
 from wetware.raft.core import (
     APPEND_THREAD,
     APPLY_THREAD,
-    FORWARDED,
+    FORWARDED_TYPES,
     ConfState,
     Entry,
     EntryType,
@@ -92,7 +92,7 @@ def test_message_from_the_local_or_a_storage_thread_id_is_refused(sender):
 
 
 def test_message_forwarded_back_to_its_sender_is_dropped():
-    back = [Message(kind, to=1, from_=1, entries=[Entry(data=b"asked")]) for kind in sorted(FORWARDED)]
+    back = [Message(kind, to=1, from_=1, entries=[Entry(data=b"asked")]) for kind in sorted(FORWARDED_TYPES)]
     other = Message(MessageType.HEARTBEAT, to=1, from_=2, term=3)
     assert decode_batch(encode_batch([*back, other]), 1, 2) == [other]
 

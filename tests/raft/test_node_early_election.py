@@ -22,7 +22,7 @@ class Follower:
         """Request a pre-vote for a candidate with this last index, and return whether it is granted."""
         message = Message(T.PRE_VOTE, to=3, from_=candidate, term=2, index=index, log_term=1)
         self.node.raw.step(message)
-        self.early.pre_vote_asked(message)
+        self.early.on_pre_vote_request(message)
         sent = self.node.work()
         self.campaigns = any(one.type is T.PRE_VOTE for one in sent)
         return any(one.type is T.PRE_VOTE_RESP and not one.reject for one in sent)

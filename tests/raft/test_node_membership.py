@@ -23,8 +23,8 @@ class Leader:
         self.told, self.steps = [], []
 
     def want(self, token, node_id, goal, deadline=9.0):
-        self.told += self.queue.want(token, node_id, goal, deadline, self.state)
-        self.told += [(one, None) for one in self.queue.settled(self.state)]
+        self.told += self.queue.request_change(token, node_id, goal, deadline, self.state)
+        self.told += [(one, None) for one in self.queue.take_fulfilled(self.state)]
 
     def step(self):
         progress = {one: at(match) for one, match in self.match.items()}
@@ -42,7 +42,7 @@ class Leader:
             learners.add(one.node_id)
         self.state = ConfState(tuple(sorted(voters)), learners=tuple(sorted(learners)))
         self.steps.append((one.type.name, one.node_id))
-        self.told += [(token, None) for token in self.queue.settled(self.state)]
+        self.told += [(token, None) for token in self.queue.take_fulfilled(self.state)]
         return True
 
     def run(self):
@@ -183,7 +183,7 @@ def test_dead_members_are_removed_down_to_the_minimum_group_size(
     state = ConfState(voters, learners=learners)
     for tick in range(3):
         for one in {*voters, *learners} - silent:
-            dead.heard(one)
+            dead.record_contact(one)
         assert dead.tick(state, 1) == (removed if tick == 2 else [])
     dead.reset()
     assert dead.tick(state, 1) == []
@@ -197,17 +197,17 @@ def test_dead_members_stay_without_a_policy():
 def test_requester_is_notified_after_a_later_entry_is_applied():
     in_force = UnacknowledgedChanges()
     assert not in_force
-    assert not in_force.wants_entry
+    assert not in_force.needs_entry
     in_force.add(["a", "b"])
     assert in_force
-    assert in_force.wants_entry
-    assert in_force.known(100) == []
-    in_force.entry_at(8)
-    assert not in_force.wants_entry
+    assert in_force.needs_entry
+    assert in_force.take_acknowledged(100) == []
+    in_force.set_entry_index(8)
+    assert not in_force.needs_entry
     in_force.add(["c"])
-    in_force.entry_at(9)
-    assert in_force.known(7) == []
-    assert in_force.known(8) == ["a", "b"]
+    in_force.set_entry_index(9)
+    assert in_force.take_acknowledged(7) == []
+    assert in_force.take_acknowledged(8) == ["a", "b"]
     in_force.add(["d"])
     assert in_force.take_all() == ["c", "d"]
     assert not in_force

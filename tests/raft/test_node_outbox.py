@@ -77,8 +77,8 @@ def test_outboxes_for_non_members_are_limited():
     for peer in range(2, 100):
         mail.post(Message(MessageType.PRE_VOTE_RESP, to=peer, from_=1), members)
     assert len(mail.outboxes) == 2 + 16
-    assert list(mail.take_posted()) == list(mail.outboxes)
-    assert not mail.take_posted()
+    assert list(mail.take_peers_with_messages()) == list(mail.outboxes)
+    assert not mail.take_peers_with_messages()
     snapshot = Message(MessageType.SNAP, to=2, from_=1, snapshot=Snapshot(1, 1, members))
     mail.post(snapshot, members)
     assert mail.take_snapshots() == [snapshot]

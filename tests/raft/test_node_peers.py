@@ -139,7 +139,7 @@ SECRETS = [CorruptLogError("0001.segment", 77, "the sum is wrong"), DiskError("t
 async def test_log_failure_during_receive_stops_the_member_without_leaking_details(secret):
     async with group_of(1, 2, 3, stores=lambda one: Brittle()) as group:
         await group.nodes[1].put(b"a", b"1")
-        victim = next(node for node in group.nodes.values() if not node.member.leads())
+        victim = next(node for node in group.nodes.values() if not node.member.is_leader())
         now = victim.status()
         victim._store.error = secret
         append = Message(MessageType.APP, victim.id, 9, now.term + 1, log_term=now.term, index=now.committed)
@@ -159,7 +159,7 @@ async def test_log_failure_during_transfer_does_not_leak_details(secret, monkeyp
         raise secret
 
     async with group_of(1, 2, 3) as group:
-        leader = next(node for node in group.nodes.values() if node.member.leads())
+        leader = next(node for node in group.nodes.values() if node.member.is_leader())
         other = next(node for node in group.nodes.values() if node is not leader)
         monkeypatch.setattr(RawNode, "transfer_leader", read_the_log)
         with pytest.raises(NodeFailedError, match="ask another one") as caught:
@@ -201,7 +201,7 @@ def test_batch_sender_must_match_the_caller():
 async def test_last_remaining_voter_learns_that_the_other_was_removed():
     """The leader of two removes itself. It refuses its vote, and must then report the commit index."""
     async with group_of(1, 2) as group:
-        leader = next(node for node in group.nodes.values() if node.member.leads())
+        leader = next(node for node in group.nodes.values() if node.member.is_leader())
         other = group.nodes[3 - leader.id]
         await other.put(b"a", b"0")
         post, core = leader.member.outbound.post, leader.member.core
@@ -214,7 +214,7 @@ async def test_last_remaining_voter_learns_that_the_other_was_removed():
         last = core._raft.log.last_index + 1
         leader.member.outbound.post = nothing_behind
         leader.member.change(None, leader.id, Goal.GONE, float("inf"))
-        leader._stir()
+        leader._advance_now()
         assert core.propose(open_session(b"longer")).index == last + 1
         leader._wake()
         await until(lambda: leader.member.removed)

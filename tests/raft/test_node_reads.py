@@ -13,11 +13,11 @@ def queue(**more):
 
 def test_reads_share_the_next_request_and_never_join_one_in_flight():
     reads = queue()
-    reads.ask("a", 9)
-    reads.ask("b", 9)
+    reads.enqueue("a", 9)
+    reads.enqueue("b", 9)
     first = reads.take(0)
     assert reads.take(0) is None
-    reads.ask("c", 9)
+    reads.enqueue("c", 9)
     second = reads.take(0)
     assert first != second
     reads.confirmed(first, 5)
@@ -31,7 +31,7 @@ def test_reads_share_the_next_request_and_never_join_one_in_flight():
 
 def test_unknown_and_duplicate_confirmations_are_ignored():
     reads = queue()
-    reads.ask("a", 9)
+    reads.enqueue("a", 9)
     context = reads.take(0)
     reads.confirmed(b"x" * 16, 1)
     reads.confirmed(context, 1)
@@ -42,7 +42,7 @@ def test_unknown_and_duplicate_confirmations_are_ignored():
 
 def test_request_is_retried_with_a_new_context():
     reads = queue()
-    reads.ask("a", 9)
+    reads.enqueue("a", 9)
     first = reads.take(0)
     reads.tick(0.9)
     assert reads.take(0.9) is None
@@ -62,12 +62,12 @@ def test_request_is_retried_with_a_new_context():
 
 def test_deadlines_apply_in_every_state():
     reads = queue()
-    reads.ask("confirmed", 1)
+    reads.enqueue("confirmed", 1)
     reads.confirmed(reads.take(0), 100)
-    reads.ask("asked", 1)
+    reads.enqueue("asked", 1)
     reads.take(0)
-    reads.ask("new", 1)
-    reads.ask("later", 2)
+    reads.enqueue("new", 1)
+    reads.enqueue("later", 2)
     late = reads.tick(1)
     assert {token for token, _ in late} == {"confirmed", "asked", "new"}
     assert all(isinstance(error, ReadTimeoutError) for _, error in late)
@@ -78,10 +78,10 @@ def test_deadlines_apply_in_every_state():
 
 def test_pending_reads_are_bounded():
     reads = queue(max_waiting=2)
-    reads.ask("a", 9)
-    reads.ask("b", 9)
+    reads.enqueue("a", 9)
+    reads.enqueue("b", 9)
     with pytest.raises(OverloadedError):
-        reads.ask("c", 9)
+        reads.enqueue("c", 9)
     reads.confirmed(reads.take(0), 0)
     assert reads.ready(0) == ["a", "b"]
-    reads.ask("c", 9)
+    reads.enqueue("c", 9)

@@ -117,7 +117,7 @@ async def test_go_implementation_interface_works(tmp_path):
 async def test_batches_return_together_and_cancellation_affects_only_one(tmp_path):
     async with site_of(tmp_path, 1, tick=5.0, window=8) as site:
         raft = await site.member(1)
-        site.nodes[1]._answer_batches()
+        site.nodes[1]._acknowledge_batches()
         calls = [raft.send(msg=encode_batch([])) for _ in range(3)]
         await raft.id()
         assert not any(call.done for call in calls)
@@ -130,7 +130,7 @@ async def test_batches_return_together_and_cancellation_affects_only_one(tmp_pat
         later = raft.send(msg=encode_batch([]))
         await raft.id()
         assert not later.done
-        site.nodes[1]._answer_batches()
+        site.nodes[1]._acknowledge_batches()
         await later
 
 
@@ -271,7 +271,7 @@ async def test_the_loss_of_a_leader_is_noticed_at_once(tmp_path):
             delay = lambda _, number=number: 3 * number  # noqa: E731 - not both at a time, which splits the votes
             node.member._early_election._randbelow = delay
         await site.kill(leader)
-        await until(lambda: any(node.member.leads() for node in rest))
+        await until(lambda: any(node.member.is_leader() for node in rest))
         passed = [node.member.core._raft.now - before for node, before in zip(rest, ticks, strict=True)]
         assert min(passed) < site.options.election_tick, "nobody waited for the timeout"
 

@@ -29,7 +29,7 @@ class Desk:
     """A writer, and a record of its results."""
 
     def __init__(self, monkeypatch, *, quick, in_memory=False):
-        monkeypatch.setattr(WriteLatency, "here", lambda _, size: quick and size < 1000)
+        monkeypatch.setattr(WriteLatency, "can_write_inline", lambda _, size: quick and size < 1000)
         self.happened = []
         self.heard = asyncio.Event()
         self.writer = Writer(asyncio.get_running_loop(), self.done, "log", in_memory=in_memory)

@@ -14,7 +14,7 @@ from wetware.raft.core import (
 )
 from wetware.raft.log import DurableLog
 from wetware.raft.node.core.snapshots import LogWrites
-from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, Save, WriteQueue
+from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, PersistRequest, WriteQueue
 from wetware.raft.node.options import Options
 from wetware.raft.node.store import MemoryLog
 from wetware.raft.testing import SimulatedDisk
@@ -84,7 +84,12 @@ def test_non_append_operations_keep_their_order():
     waiting.add(AdoptSnapshot(file=None))
     waiting.append(append((1, 6)))
     waiting.add(LoadSnapshot())
-    assert [type(waiting.next()) for _ in range(4)] == [Save, AdoptSnapshot, Save, LoadSnapshot]
+    assert [type(waiting.next()) for _ in range(4)] == [
+        PersistRequest,
+        AdoptSnapshot,
+        PersistRequest,
+        LoadSnapshot,
+    ]
 
 
 def writes(**options):
@@ -102,62 +107,62 @@ def fill(log, *, upto, first=2):
     log.append(append(*((1, index) for index in range(first, upto + 1)), term=1, commit=upto))
     do(log)
     for _ in range(first, upto + 1):
-        log.grown(34)
+        log.record_applied_bytes(34)
 
 
 def test_log_growth_triggers_a_snapshot_and_compaction():
     log = writes(snapshot_bytes=340, keep_entries=3)
     fill(log, upto=10)
-    assert not log.wants_snapshot(MEMBERS)
+    assert not log.is_snapshot_due(MEMBERS)
     fill(log, first=11, upto=11)
-    assert log.wants_snapshot(MEMBERS)
-    assert not log.wants_snapshot(MEMBERS), "one at a time"
-    log.taken(11, MEMBERS, iter([b"s" * 600, b"s" * 400]))
+    assert log.is_snapshot_due(MEMBERS)
+    assert not log.is_snapshot_due(MEMBERS), "one at a time"
+    log.start_snapshot(11, MEMBERS, iter([b"s" * 600, b"s" * 400]))
     do(log)
     assert (log.store.snapshot_index, log.store.first_index()) == (11, 9)
     fill(log, first=12, upto=30)
-    assert not log.wants_snapshot(MEMBERS), "in proportion to the last one's size"
+    assert not log.is_snapshot_due(MEMBERS), "in proportion to the last one's size"
     fill(log, first=31, upto=50)
-    assert log.wants_snapshot(MEMBERS)
-    log.take_failed()
-    assert not log.wants_snapshot(MEMBERS)
+    assert log.is_snapshot_due(MEMBERS)
+    log.on_snapshot_failed()
+    assert not log.is_snapshot_due(MEMBERS)
 
 
 def test_follower_gets_the_stored_snapshot_or_a_new_one():
     log = writes()
     fill(log, upto=10)
-    assert log.recent(MEMBERS) is None
-    assert not log.wants_snapshot(MEMBERS), "the founding one will do"
+    assert log.recent_snapshot(MEMBERS) is None
+    assert not log.is_snapshot_due(MEMBERS), "the founding one will do"
     do(log)
-    assert log.recent(MEMBERS).index == 1
+    assert log.recent_snapshot(MEMBERS).index == 1
     more = ConfState((1, 2, 3), learners=(4,))
-    assert log.recent(more) is None
-    assert log.wants_snapshot(more)
-    log.taken(10, more, iter([b"sta", b"te"]))
+    assert log.recent_snapshot(more) is None
+    assert log.is_snapshot_due(more)
+    log.start_snapshot(10, more, iter([b"sta", b"te"]))
     do(log)
-    assert log.recent(more) == Snapshot(10, 1, more, b"state")
+    assert log.recent_snapshot(more) == Snapshot(10, 1, more, b"state")
     for _ in range(201):
         log.tick()
-    assert log.recent(more) is None
+    assert log.recent_snapshot(more) is None
 
 
 def test_local_snapshot_overtaken_by_the_leader_is_dropped():
     log = writes()
     fill(log, upto=10)
-    log.recent(ConfState((1, 2, 3, 4)))
-    assert log.wants_snapshot(ConfState((1, 2, 3, 4)))
+    log.recent_snapshot(ConfState((1, 2, 3, 4)))
+    assert log.is_snapshot_due(ConfState((1, 2, 3, 4)))
     log.append(append(snapshot=Snapshot(20, 2, MEMBERS, b"leader's"), term=2, commit=20))
-    log.taken(10, MEMBERS, iter([b"own"]))
+    log.start_snapshot(10, MEMBERS, iter([b"own"]))
     do(log)
     assert log.store.snapshot().data == b"leader's"
-    assert log.wants_snapshot(ConfState((1, 2, 3, 4)))
+    assert log.is_snapshot_due(ConfState((1, 2, 3, 4)))
 
 
 def test_snapshot_chunks_interleave_with_writes():
     log = writes(snapshot_bytes=1)
     fill(log, upto=10)
-    assert log.wants_snapshot(MEMBERS)
-    log.taken(10, MEMBERS, iter([b"a", b"b", b"c"]))
+    assert log.is_snapshot_due(MEMBERS)
+    log.start_snapshot(10, MEMBERS, iter([b"a", b"b", b"c"]))
     order, index = [], 11
     while log.store.snapshot_index != 10:
         log.append(append((1, index), term=1, commit=index))
@@ -167,7 +172,7 @@ def test_snapshot_chunks_interleave_with_writes():
         log.written(job)
         order.append(type(job.work).__name__)
     # the last chunk makes the whole snapshot durable
-    assert order == ["Save", "SnapshotChunk"] * 4 + ["Save", "AdoptSnapshot"]
+    assert order == ["PersistRequest", "SnapshotChunk"] * 4 + ["PersistRequest", "AdoptSnapshot"]
     assert log.store.snapshot() == Snapshot(10, 1, MEMBERS, b"abc")
 
 
@@ -184,17 +189,17 @@ def test_a_snapshot_that_fails_is_tried_again():
 
     for pieces, failure in ((broken(), "no more"), (iter([b"a", b"b"]), "no space")):
         fill(log, first=store.last_index() + 1, upto=store.last_index() + 10)
-        assert log.wants_snapshot(MEMBERS)
-        log.taken(store.last_index(), MEMBERS, pieces)
+        assert log.is_snapshot_due(MEMBERS)
+        log.start_snapshot(store.last_index(), MEMBERS, pieces)
         disk.capacity = disk.used if failure == "no space" else None
         do(log)
         disk.capacity = None
         assert failure in reports.pop()
-        assert not log.wants_snapshot(MEMBERS)
+        assert not log.is_snapshot_due(MEMBERS)
         assert not [name for name in disk.names() if name.endswith(".new")]
     fill(log, first=22, upto=31)
-    assert log.wants_snapshot(MEMBERS)
-    log.taken(31, MEMBERS, iter([b"whole"]))
+    assert log.is_snapshot_due(MEMBERS)
+    log.start_snapshot(31, MEMBERS, iter([b"whole"]))
     do(log)
     assert (store.snapshot().data, reports) == (b"whole", [])
 
@@ -223,7 +228,7 @@ def test_a_commit_index_never_runs_ahead_of_its_entries():
     log.append(append((1, 4)))
     log.append(append(term=1, commit=4))
     assert log.next().work.hard_state.commit == 0
-    log.settle()
+    log.prepare_shutdown()
     assert store.initial_state()[0].commit == 0, "its entries were never written"
 
 
@@ -231,13 +236,13 @@ def test_pending_commit_index_is_saved_at_close():
     log = writes()
     fill(log, upto=10)
     log.append(append(term=1, commit=11))
-    log.settle()
+    log.prepare_shutdown()
     assert log.store.initial_state()[0].commit == 10
     log.append(append((1, 11)))
     job = log.next()
     log.append(append(term=1, commit=11))
     log.written(job)
-    log.settle()
+    log.prepare_shutdown()
     assert log.store.initial_state()[0].commit == 11
 
 

@@ -167,7 +167,7 @@ def test_the_same_seed_gives_the_same_damage():
 def test_flipped_bit_is_durable():
     fs = disk()
     written(fs, data=b"\x00\x00")
-    fs.flip("f", 9)
+    fs.flip_bit("f", 9)
     assert fs.contents("f") == b"\x00\x02"
     fs.lose_power()
     assert fs.contents("f") == b"\x00\x02"

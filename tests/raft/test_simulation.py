@@ -160,7 +160,7 @@ def forget_sessions_in_snapshots(monkeypatch):
 def count_half_as_majority(monkeypatch):
     def generous(voters, index_of):
         reached = sorted(map(index_of, voters))
-        return reached[len(reached) // 2] if reached else quorum.EVERYTHING
+        return reached[len(reached) // 2] if reached else quorum.MAX_INDEX
 
     monkeypatch.setattr(quorum, "majority_index", generous)
 
@@ -184,8 +184,8 @@ def lead_before_the_own_vote_is_stored(monkeypatch):
         else:
             original(raft, message)
 
-    original = candidate._count
-    monkeypatch.setattr(candidate, "_count", count)
+    original = candidate._count_vote
+    monkeypatch.setattr(candidate, "_count_vote", count)
 
 
 def acknowledge_before_the_write(monkeypatch):

@@ -16,8 +16,15 @@ from raft_datadriven import parse
 from raft_interaction import Interaction
 
 from wetware.raft.core import ConfState
-from wetware.raft.core.confchange import Membership, Misfit, MisfitError, enter_joint, leave_joint, simple
-from wetware.raft.core.quorum import EVERYTHING, Vote, joint_index, joint_vote, majority_index, majority_vote
+from wetware.raft.core.confchange import (
+    ConfChangeProblem,
+    Membership,
+    MisfitError,
+    enter_joint,
+    leave_joint,
+    simple,
+)
+from wetware.raft.core.quorum import MAX_INDEX, Vote, joint_index, joint_vote, majority_index, majority_vote
 from wetware.raft.core.tracker.tracker import Tracker
 
 OURS = sorted((Path(__file__).parent / "transcripts").glob("*.txt"))
@@ -97,7 +104,7 @@ class Memberships:
             else:
                 raise ValueError(f"line {directive.line}: unknown command {directive.command}")
         except MisfitError as error:
-            if error.misfit is Misfit.JOINT:
+            if error.misfit is ConfChangeProblem.JOINT:
                 entering = directive.command == "enter-joint"
                 return (
                     "config is already joint"
@@ -168,7 +175,7 @@ def quorum_command(directive):
     assert index == joint_index(outgoing, voters, index_of)
     if not joint:
         assert index == joint_index(voters, voters, index_of)
-    return picture(everybody, indexes) + ("∞" if index == EVERYTHING else str(index))
+    return picture(everybody, indexes) + ("∞" if index == MAX_INDEX else str(index))
 
 
 @pytest.mark.parametrize("path", found("quorum"))

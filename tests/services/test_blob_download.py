@@ -3,13 +3,13 @@
 import random
 
 from wetware.services.blobs.core.download import (
-    AT_ONCE,
     HEDGE_DELAY_SECONDS,
+    MAX_BATCH_BYTES,
     MAX_CONSECUTIVE_FAILURES,
     Download,
 )
 
-SIZE = AT_ONCE
+SIZE = MAX_BATCH_BYTES
 
 
 def test_single_holder_gets_batched_requests():
@@ -20,7 +20,7 @@ def test_single_holder_gets_batched_requests():
     assert [(ask.first, ask.count) for ask in asks] == [(0, 1), (1, 1), (2, 1), (3, 5)]
     assert download.next("a", 0.0) is None
     for ask in asks:
-        download.arrived(ask)
+        download.on_received(ask)
     assert (download.left, download.received) == (0, 3 * SIZE + 5)
 
 
@@ -49,7 +49,7 @@ def test_partial_holder_is_asked_only_for_its_chunks():
     assert download.next("a", 0.0) is None
     download.offer("a", bytes([0b1000_0101, 0b10]))
     assert download.next("a", 0.0).first == 7
-    assert download.partial() == ["a"]
+    assert download.partial_holders() == ["a"]
 
 
 def test_holder_that_sends_corrupt_chunks_is_dropped_and_its_chunks_reassigned():
@@ -57,8 +57,8 @@ def test_holder_that_sends_corrupt_chunks_is_dropped_and_its_chunks_reassigned()
     download.offer("liar", None)
     download.offer("honest", None)
     good, bad = download.next("liar", 0.0), download.next("liar", 0.0)
-    download.arrived(good)
-    download.lied(bad, "sent other bytes")
+    download.on_received(good)
+    download.on_corrupt_data(bad, "sent other bytes")
     assert download.next("liar", 0.0) is None
     assert download.drop_reasons() == {"liar": "sent other bytes"}
     left = [download.next("honest", 0.0).first for _ in range(3)]
@@ -80,15 +80,15 @@ def test_slow_request_is_hedged_once():
     download.offer("slow", None)
     download.offer("quick", None)
     first, other = download.next("slow", 0.0), download.next("quick", 0.0)
-    download.arrived(other)
+    download.on_received(other)
     assert download.next("quick", HEDGE_DELAY_SECONDS / 2) is None
     again = download.next("quick", HEDGE_DELAY_SECONDS)
     assert again.first == first.first
     assert download.next("quick", 2 * HEDGE_DELAY_SECONDS) is None  # hedged only once
-    download.arrived(again)
+    download.on_received(again)
     assert download.left == 0
     assert not download.is_needed(first)
-    download.arrived(first)
+    download.on_received(first)
     assert (download.left, download.received) == (0, 2 * SIZE)
 
 
@@ -122,11 +122,11 @@ def test_download_completes_with_one_honest_holder():
             under_way += filter(None, asks)
             ask = under_way.pop(draw.randrange(len(under_way)))
             honest = ask.holder == "honest"
-            outcome = "arrived" if honest else draw.choice(["arrived", "failed", "lied", "later"])
+            outcome = "arrived" if honest else draw.choice(["arrived", "failed", "on_corrupt_data", "later"])
             if outcome == "later":
                 under_way.append(ask)
             elif outcome == "arrived":
-                download.arrived(ask)
+                download.on_received(ask)
             else:
                 getattr(download, outcome)(ask, "why")
         assert download.left == 0, seed

@@ -10,7 +10,7 @@ from memory_cluster import CAP, until
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import ClosedError, RemoteError
 from wetware.schema.blobs_capnp import BlobSource, BlobSource_Server
-from wetware.services.blobs.core.manifest import AT_ONCE, PIECE
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE
 from wetware.services.blobs.fetch import BlobFetcher
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore, NoBlobError
@@ -112,7 +112,7 @@ def content(fetcher, blob):
 async def test_blob_is_fetched_from_several_holders(blob, fetcher):
     holders, told = [Kept(blob) for _ in range(3)], []
     fetcher.peers = Others(*holders, None, Nothing(blob))
-    await fetcher.fetch(blob.cid, told=lambda *how: told.append(how), pin=fetcher.store.pin)
+    await fetcher.fetch(blob.cid, on_progress=lambda *how: told.append(how), pin=fetcher.store.pin)
     assert content(fetcher, blob) == FILES
     assert all(holder.bytes for holder in holders)
     assert sum(holder.bytes for holder in holders) == blob.manifest.size
@@ -143,7 +143,9 @@ async def test_holder_that_sends_corrupt_chunks_is_dropped(blob, fetcher, change
     fetcher.peers = Others(liar, honest)
     await fetcher.fetch(blob.cid)
     assert content(fetcher, blob) == FILES
-    assert liar.bytes <= MAX_REQUESTS_PER_HOLDER * AT_ONCE  # only the requests made before it was detected
+    assert (
+        liar.bytes <= MAX_REQUESTS_PER_HOLDER * MAX_BATCH_BYTES
+    )  # only the requests made before it was detected
     assert honest.bytes <= blob.manifest.size
 
 

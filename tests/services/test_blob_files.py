@@ -9,8 +9,8 @@ from blob_files import read_files, write_files
 from memory_cluster import until
 
 from wetware.errors import LimitError, LocalError
-from wetware.services.blobs.copies import BlobCopy
 from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.local_download import LocalDownload
 from wetware.services.blobs.local_files import scan, scan_in_thread
 
 FILES = {"a": os.urandom(2 * PIECE + 7), "b/c": b"one", "b/run": b"#!", "empty": b"", "nothing": None}
@@ -24,7 +24,7 @@ def data(tmp_path):
 
 
 def copy(blob, target):
-    made = BlobCopy(blob.cid, blob.manifest, target)
+    made = LocalDownload(blob.cid, blob.manifest, target)
     for number in range(blob.manifest.count):
         if not made.here[number]:
             made.write(number, 1, blob.read_pieces(number, 1))
@@ -120,11 +120,11 @@ def test_copy_never_overwrites(tmp_path, data):
     assert not os.access(target / "b/c", os.X_OK)
     assert sorted(path.name for path in tmp_path.iterdir()) == ["copy", "data"]
     with pytest.raises(LocalError, match="already exists"):
-        BlobCopy(blob.cid, blob.manifest, target)
+        LocalDownload(blob.cid, blob.manifest, target)
     (tmp_path / "link").symlink_to("nowhere")
     with pytest.raises(LocalError, match="already exists"):
-        BlobCopy(blob.cid, blob.manifest, tmp_path / "link")
-    late = BlobCopy(blob.cid, blob.manifest, tmp_path / "late")
+        LocalDownload(blob.cid, blob.manifest, tmp_path / "link")
+    late = LocalDownload(blob.cid, blob.manifest, tmp_path / "late")
     (tmp_path / "late").write_bytes(b"mine")
     with pytest.raises(LocalError, match="created during the download"):
         late.finish()
@@ -133,9 +133,9 @@ def test_copy_never_overwrites(tmp_path, data):
 
 def test_interrupted_copy_resumes(tmp_path, data):
     blob = scan(data)
-    first = BlobCopy(blob.cid, blob.manifest, tmp_path / "copy")
+    first = LocalDownload(blob.cid, blob.manifest, tmp_path / "copy")
     first.write(1, 1, blob.read_pieces(1, 1))
-    again = BlobCopy(blob.cid, blob.manifest, tmp_path / "copy")
+    again = LocalDownload(blob.cid, blob.manifest, tmp_path / "copy")
     assert list(again.here) == [0, 1, 0, 0, 0]
 
 

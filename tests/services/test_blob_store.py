@@ -12,7 +12,7 @@ from blob_files import check, put, read_files, write_files
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs import space
 from wetware.services.blobs.core.manifest import PIECE
-from wetware.services.blobs.incoming import BusyError, Incoming, WrongPieceError
+from wetware.services.blobs.incoming import BusyError, IncomingBlob, WrongPieceError
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore, NoBlobError
 from wetware.services.blobs.trees import open_tree
@@ -105,27 +105,27 @@ def _die_at(number):
 
 def test_interrupted_transfer_resumes(store, tmp_path):
     blob = scan(write_files(tmp_path / "data", FILES))
-    first = Incoming(store, blob.cid, blob.manifest)
+    first = IncomingBlob(store, blob.cid, blob.manifest)
     wanted = [number for number, here in enumerate(first.here) if not here]
     first.write(wanted[1], 1, blob.read_pieces(wanted[1], 1))
     with pytest.raises(BusyError):
-        Incoming(store, blob.cid, blob.manifest)
+        IncomingBlob(store, blob.cid, blob.manifest)
     first.close()
-    second = Incoming(BlobStore(store.root), blob.cid, blob.manifest)
+    second = IncomingBlob(BlobStore(store.root), blob.cid, blob.manifest)
     assert [number for number, here in enumerate(second.here) if not here] == [wanted[0], *wanted[2:]]
     second.close()
 
 
 def test_corrupt_chunk_is_not_written(store, tmp_path):
     blob = scan(a_file(tmp_path, MANY))
-    incoming = Incoming(store, blob.cid, blob.manifest)
+    incoming = IncomingBlob(store, blob.cid, blob.manifest)
     piece = blob.read_pieces(0, 1)
     for wrong in (b"", piece[:-1], piece + b"x", b"x" + piece[1:], blob.read_pieces(1, 1)):
         with pytest.raises(WrongPieceError):
             incoming.write(0, 1, wrong)
     assert incoming.manifest.count == 4
     incoming.close()
-    again = Incoming(store, blob.cid, blob.manifest)
+    again = IncomingBlob(store, blob.cid, blob.manifest)
     assert sum(again.here) <= 1  # the chunk with one extra byte may have been written
     again.close()
 
@@ -135,7 +135,7 @@ def test_only_missing_chunks_are_requested(store, tmp_path):
     zeros, new = bytes(2 * PIECE), b"new" * 1000
     files = {"same": MANY, "grown": MANY[: 3 * PIECE] + new, "new": new, "new too": new, "zeros": zeros}
     blob = scan(write_files(tmp_path / "data", files))
-    incoming = Incoming(store, blob.cid, blob.manifest)
+    incoming = IncomingBlob(store, blob.cid, blob.manifest)
     missing = [blob.manifest.piece(number) for number, here in enumerate(incoming.here) if not here]
     assert [(blob.manifest.entries[piece.entry].path, piece.number) for piece in missing] == [
         ("grown", 3),
@@ -168,7 +168,7 @@ def test_version_1_store_is_readable(tmp_path):
 # --- capacity ---
 def bounded(tmp_path, count):
     """Return a store with capacity for `count` blobs of one megabyte, and files for them."""
-    store = BlobStore(tmp_path / "store", count * (PIECE + 2 * space.BLOCK))
+    store = BlobStore(tmp_path / "store", count * (PIECE + 2 * space.DISK_BLOCK_BYTES))
     (tmp_path / "files").mkdir()
     return store, [a_file(tmp_path / "files", random.Random(n).randbytes(PIECE)) for n in range(count + 2)]
 
@@ -240,7 +240,7 @@ def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatc
             put(store, big)
     assert not names(store.root / "incoming")
     blob = scan(big)
-    incoming = Incoming(store, blob.cid, blob.manifest)
+    incoming = IncomingBlob(store, blob.cid, blob.manifest)
     shutil.rmtree(store.root / "incoming" / blob.cid.hex)  # as happens when a chunk finds the disk full
     with pytest.raises(LimitError, match="disk"):
         incoming.write(1, 1, blob.read_pieces(1, 1))
@@ -270,7 +270,7 @@ def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
         blob = scan(a_file(tmp_path, guess))
         for known in (False, True):  # known once an account has uploaded it
             assert (store.missing(blob.manifest) == 0) == known
-            transfer = Incoming(store, blob.cid, blob.manifest)
+            transfer = IncomingBlob(store, blob.cid, blob.manifest)
             assert all(transfer.here) == known
             transfer.close()
             put(store, a_file(tmp_path, guess))
@@ -285,9 +285,9 @@ def test_changes_by_another_version_are_counted(store, tmp_path):
     used = store.space.used()
     (store.root / "contents" / "of another").write_bytes(MANY)
     os.utime(store.root / "contents", (1, 1))  # the file system's clock may not have advanced
-    assert store.space.used() == used + space.room_for(len(MANY))
+    assert store.space.used() == used + space.size_on_disk(len(MANY))
     assert store.remove(cid)
-    assert store.space.used() == space.room_for(len(MANY))
+    assert store.space.used() == space.size_on_disk(len(MANY))
 
 
 def test_damaged_manifest_counts_as_missing(store, tmp_path):

@@ -123,8 +123,8 @@ async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
 
 
 async def test_open_handles_are_limited_per_account(tmp_path, data, monkeypatch):
-    monkeypatch.setitem(server._ACCOUNT_LIMITS, server._UPLOADS, 2)
-    monkeypatch.setitem(server._ACCOUNT_LIMITS, server._DIRECTORIES, 2)
+    monkeypatch.setitem(server._ACCOUNT_LIMITS, server._UPLOAD_QUOTA, 2)
+    monkeypatch.setitem(server._ACCOUNT_LIMITS, server._DIRECTORY_QUOTA, 2)
     async with blob_nodes(tmp_path, 1) as world:
         anna, bert = [blobs_of((await world.client()).session) for _ in range(2)]
         cid = await anna.put(data)

@@ -15,7 +15,7 @@ from wetware.schema.capstore_capnp import CapStore, VersionedStore
 from wetware.schema.core_capnp import Session
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.capstore import Entry, Store
-from wetware.services.capstore.core.table import ENTRIES
+from wetware.services.capstore.core.table import ENTRY_QUOTA
 from wetware.services.capstore.server import NodeStore
 from wetware.spawn.wire import new_request
 
@@ -43,7 +43,7 @@ class Place:
         self.vats = []
 
     def client(self, account="somebody", grant=("capStore",)):
-        theirs = Vat(self.node.granted(account, grant))
+        theirs = Vat(self.node.handle_for_grant(account, grant))
         mine = Vat()
         connection, _ = mine.connect_memory(theirs)
         self.vats += [mine, theirs]
@@ -173,7 +173,7 @@ async def test_policy_controls_store_access(place):
         await place.client("read", Grant(frozenset({"capStore:read"}))).set("a", Thing())
     with pytest.raises(RemoteError, match="does not permit"):
         await place.client("write", Grant(frozenset({"capStore:write"}))).get("a")
-    assert place.node.granted("nobody", Grant(frozenset({"view"}))) is None
+    assert place.node.handle_for_grant("nobody", Grant(frozenset({"view"}))) is None
 
 
 async def test_program_gets_the_store_it_was_granted(place):
@@ -239,7 +239,7 @@ async def test_reserved_names_require_their_grant(place, grant, own, shared):
 
 # --- limits ---
 async def test_entries_are_limited_per_account(place):
-    place.node.quotas._of_account = {**place.node.quotas._of_account, ENTRIES: 2}
+    place.node.quotas._of_account = {**place.node.quotas._of_account, ENTRY_QUOTA: 2}
     first, second = place.client("greedy"), place.client("greedy")
     await first.set("a", Thing())
     await second.set("b", Thing())

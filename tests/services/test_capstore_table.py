@@ -7,10 +7,10 @@ import pytest
 from wetware.base.quota import Quota
 from wetware.errors import LimitError, LocalError
 from wetware.services.capstore.core.table import (
-    ENTRIES,
+    ENTRY_QUOTA,
     MAX_NAME,
     MAX_TOMBSTONES,
-    NAMES,
+    NAME_BYTES_QUOTA,
     PAGE_SIZE,
     Change,
     LostEntryError,
@@ -20,7 +20,7 @@ from wetware.services.capstore.core.table import (
 
 
 def quota(entries=1 << 20, names=1 << 30, within=None):
-    return Quota({ENTRIES: entries, NAMES: names}, within)
+    return Quota({ENTRY_QUOTA: entries, NAME_BYTES_QUOTA: names}, within)
 
 
 def test_versions_increase():
@@ -42,14 +42,14 @@ def test_an_unknown_name_is_an_error():
 def test_lost_entry_raises_until_it_is_set_again():
     table, mine = Table(), quota()
     table.set("a", "old", mine)
-    assert table.lose("a", "old")
-    assert not table.lose("a", "old")
+    assert table.mark_lost("a", "old")
+    assert not table.mark_lost("a", "old")
     with pytest.raises(LostEntryError, match="provider of the capability 'a' is gone"):
         table.get("a")
     assert table.page("") == ([Change("a", 1, "lost")], False)
     assert table.version("a") == 0
     table.set("a", "new", mine)
-    assert not table.lose("a", "old")  # a stale loss report is ignored
+    assert not table.mark_lost("a", "old")  # a stale loss report is ignored
     assert table.get("a") == ("new", 3)
 
 
@@ -59,7 +59,7 @@ def test_delete_checks_the_version_and_frees_quota():
     assert not table.delete("a", 7)
     assert table.delete("a", 1)
     assert not table.delete("a")
-    assert mine.used == {ENTRIES: 0, NAMES: 0}
+    assert mine.used == {ENTRY_QUOTA: 0, NAME_BYTES_QUOTA: 0}
 
 
 @pytest.mark.parametrize("name", ["", "x" * (MAX_NAME + 1), "ü" * 128])
@@ -79,10 +79,10 @@ def test_entries_and_names_are_counted_by_account():
     table.set("c", "x", mine)
     with pytest.raises(LimitError, match=r"quota of \d+ stored capabilities") as refused:
         table.set("d", "x", mine)
-    assert (refused.value.limit, refused.value.used, refused.value.allowed) == (ENTRIES, 3, 3)
+    assert (refused.value.limit, refused.value.used, refused.value.allowed) == (ENTRY_QUOTA, 3, 3)
     table.set("a", "x", theirs)  # it now counts against the other account
     table.set("d", "x", mine)
-    assert (mine.used[ENTRIES], theirs.used[ENTRIES], node.used[ENTRIES]) == (3, 1, 4)
+    assert (mine.used[ENTRY_QUOTA], theirs.used[ENTRY_QUOTA], node.used[ENTRY_QUOTA]) == (3, 1, 4)
     with pytest.raises(LimitError):
         table.set("e", "x", theirs)
     assert table.get("a")[0] == "x"
@@ -92,11 +92,11 @@ def test_lost_entries_are_evicted_at_the_quota():
     table, node = Table(), quota()
     mine, theirs = quota(entries=3, within=node), quota(within=node)
     table.set("theirs", "x", theirs)
-    table.lose("theirs", "x")
+    table.mark_lost("theirs", "x")
     for name in ("a", "b", "c"):
         table.set(name, name, mine)
-    table.lose("c", "c")
-    table.lose("a", "a")
+    table.mark_lost("c", "c")
+    table.mark_lost("a", "a")
     table.set("d", "d", mine)
     assert [change.name for change in table.page("")[0]] == ["a", "b", "d", "theirs"]
     table.set("e", "e", mine)
@@ -163,7 +163,7 @@ def test_watcher_state_matches_the_table(seed, monkeypatch):
                 try:
                     version = table.set(name, step, account)
                 except LimitError:
-                    assert account.used[ENTRIES] >= 5
+                    assert account.used[ENTRY_QUOTA] >= 5
                 else:
                     model[name] = [step, version]
                     for gone in set(model) - {change.name for change in table.page("")[0]}:
@@ -171,13 +171,13 @@ def test_watcher_state_matches_the_table(seed, monkeypatch):
             case 2:
                 assert table.delete(name) == (model.pop(name, None) is not None)
             case 3 if name in model:
-                assert table.lose(name, model[name][0]) == (model[name][0] is not None)
+                assert table.mark_lost(name, model[name][0]) == (model[name][0] is not None)
                 model[name][0] = None
             case _:
                 rng.choice(watchers).look()
         held = {c.name: (c.version, c.state) for c in table.page("")[0]}
         assert held == {n: (v, "lost" if c is None else "live") for n, (c, v) in model.items()}
-        assert sum(account.used[ENTRIES] for account in accounts) == len(model)
+        assert sum(account.used[ENTRY_QUOTA] for account in accounts) == len(model)
         assert len(table._log) <= 2 * (len(model) + 5) + 5
     for watcher in watchers:
         while watcher.look():

@@ -6,11 +6,19 @@ import pytest
 
 from wetware.base.quota import Quota
 from wetware.errors import LimitError, LocalError
-from wetware.services.channels.core.channel import BYTES, CALLS, Case, Channel, Operation, start, withdraw
+from wetware.services.channels.core.channel import (
+    BLOCKED_CALLS_QUOTA,
+    BYTES_QUOTA,
+    Case,
+    Channel,
+    Operation,
+    start,
+    withdraw,
+)
 
 
 def quota(size=1 << 30, calls=1 << 20):
-    return Quota({BYTES: size, CALLS: calls})
+    return Quota({BYTES_QUOTA: size, BLOCKED_CALLS_QUOTA: calls})
 
 
 class Bench:
@@ -35,7 +43,7 @@ class Bench:
             outcomes = start(operation)
         elif verb in ("accept", "return"):
             item = self.items.pop(rest)
-            outcomes = (item.channel.accept if verb == "accept" else item.channel.give_back)(item)
+            outcomes = (item.channel.accept if verb == "accept" else item.channel.requeue)(item)
         elif verb == "withdraw":
             outcomes = withdraw(self.operations[rest])
         else:
@@ -188,9 +196,9 @@ def test_withdrawn_operations_are_skipped():
 
 
 def test_operation_fails_when_the_other_side_is_gone():
-    tell(Bench(c=1), "s1: c!1 -> s1 sent\nno_senders c\nr1: c? -> r1 got 1\nr2: c? -> r2 abandoned")
+    tell(Bench(c=1), "s1: c!1 -> s1 sent\non_senders_gone c\nr1: c? -> r1 got 1\nr2: c? -> r2 abandoned")
     bench = Bench(c=1)
-    tell(bench, "s1: c!1 -> s1 sent\ns2: c!2\nno_receivers c -> s2 abandoned\ns3: c!3 -> s3 abandoned")
+    tell(bench, "s1: c!1 -> s1 sent\ns2: c!2\non_receivers_gone c -> s2 abandoned\ns3: c!3 -> s3 abandoned")
     assert set(bench.quota.used.values()) == {0}
 
 
@@ -205,7 +213,7 @@ def test_pending_operations_and_bytes_are_limited():
     start(Operation([Case(other)]))
     with pytest.raises(LimitError, match="waiting channel operations"):
         start(Operation([Case(other), Case(other)]))
-    assert channel._quota.used == {BYTES: 0, CALLS: 2}
+    assert channel._quota.used == {BYTES_QUOTA: 0, BLOCKED_CALLS_QUOTA: 2}
 
 
 # --- generated histories ---
@@ -235,7 +243,7 @@ class History:
                     self.got.append(item.value)
                     self.take(item.channel.accept(item))
                 else:
-                    self.take(item.channel.give_back(item))
+                    self.take(item.channel.requeue(item))
             case 4 if rng.random() < 0.02:
                 channel = rng.choice(self.channels)
                 if channel not in self.closed:
@@ -272,8 +280,8 @@ class History:
         assert len(self.got) == len(set(self.got)), "a value came twice"
         for channel in self.channels:
             free = [i for i in channel._items.values() if not i.taken]
-            free = [i for i in free if i.sender is None or i.sender.operation.waits]
-            receivers = [c.operation for c in channel._receivers if c.operation.waits]
+            free = [i for i in free if i.sender is None or i.sender.operation.is_waiting]
+            receivers = [c.operation for c in channel._receivers if c.operation.is_waiting]
             blocked = [i for i in free if i.sender is not None]
             pairs = [
                 (r, i) for r in receivers for i in free if i.sender is None or i.sender.operation is not r
@@ -334,7 +342,7 @@ def test_values_arrive_in_order_despite_redeliveries(capacity):
                 got.append(item.value)
                 outcomes = channel.accept(item)
             else:
-                outcomes = channel.give_back(item)
+                outcomes = channel.requeue(item)
         elif not channel._receivers:
             outcomes = start(Operation([Case(channel)], approves=True))
         else:

@@ -23,7 +23,7 @@ from wetware.schema.channel_capnp import (
 )
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
 from wetware.services.channels import Channel, ChannelClosedError, select
-from wetware.services.channels.core.channel import BYTES, CALLS
+from wetware.services.channels.core.channel import BLOCKED_CALLS_QUOTA, BYTES_QUOTA
 from wetware.services.channels.server import NodeChannels, new_channel
 
 CAP = 120
@@ -456,8 +456,8 @@ async def test_select_across_nodes_can_only_receive(place):
 # --- limits ---
 async def test_channels_bytes_and_waits_are_limited_per_account():
     channels = NodeChannels()
-    channels.quotas._of_account = {"channels": 2, CALLS: 3, BYTES: 1000}
-    vat, theirs = Vat(), Vat(channels.maker("somebody"))
+    channels.quotas._of_account = {"channels": 2, BLOCKED_CALLS_QUOTA: 3, BYTES_QUOTA: 1000}
+    vat, theirs = Vat(), Vat(channels.factory_for("somebody"))
     connection, _ = vat.connect_memory(theirs)
     maker = connection.bootstrap(Channels)
     one = Channel((await maker.make(capacity=5)).channel, bytes)
@@ -485,9 +485,9 @@ async def test_channels_bytes_and_waits_are_limited_per_account():
 
 async def test_revoked_account_loses_its_channels():
     channels = NodeChannels()
-    maker = Channels(hook_of(channels.maker("bad")))
+    maker = Channels(hook_of(channels.factory_for("bad")))
     mine = Channel((await maker.make(capacity=1)).channel, str)
-    other = Channel((await Channels(hook_of(channels.maker("good"))).make(capacity=1)).channel, str)
+    other = Channel((await Channels(hook_of(channels.factory_for("good"))).make(capacity=1)).channel, str)
     receiving = asyncio.ensure_future(mine.receive())
     await turns()
     channels.revoke("bad", "the account is locked")

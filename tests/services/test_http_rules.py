@@ -6,6 +6,7 @@ import pytest
 
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.http.capability import Http
+from wetware.services.http.core.decompression import CHUNK_BYTES, Gunzip
 from wetware.services.http.core.requests import (
     Request,
     Secrets,
@@ -13,7 +14,6 @@ from wetware.services.http.core.requests import (
     outgoing_headers,
     redirect_request,
 )
-from wetware.services.http.core.unpacking import CHUNK_BYTES, Gunzip
 from wetware.services.http.core.urls import parse_url, resolve_location
 from wetware.services.outbound.core.destinations import Destination, NotPermittedError
 

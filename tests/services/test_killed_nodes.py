@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 
 import pytest
-from started_nodes import CAP, Started
+from started_nodes import CAP, StartedNode
 from stream_server import stream_server
 from web_server import WebServer
 
@@ -34,7 +34,7 @@ class Three:
     @classmethod
     async def start(cls, stack, path, *words):
         three = cls()
-        nodes = await asyncio.gather(*(Started.start(path, *words) for _ in ROLES))
+        nodes = await asyncio.gather(*(StartedNode.start(path, *words) for _ in ROLES))
         for node in nodes:
             stack.push_async_callback(node.end)
         for role, node in zip(ROLES, nodes, strict=True):

@@ -11,7 +11,7 @@ import pytest
 from wetware.errors import BrokenError, LocalError, RemoteError
 from wetware.services.outbound.core.addresses import parse_literal, special_range_of
 from wetware.services.outbound.core.destinations import AllowList, Destination, NotPermittedError
-from wetware.services.outbound.core.hosts import normal_host
+from wetware.services.outbound.core.hosts import normalize_host
 from wetware.services.outbound.dialer import Dialer
 
 PUBLIC = "93.184.216.34"
@@ -72,7 +72,7 @@ def test_embedded_ipv4_address_is_checked(prefix):
     ],
 )
 def test_host_names_are_normalized(text, form):
-    assert normal_host(text) == form
+    assert normalize_host(text) == form
 
 
 @pytest.mark.parametrize(
@@ -81,7 +81,7 @@ def test_host_names_are_normalized(text, form):
 )
 def test_nonstandard_address_notation_is_rejected(text):
     with pytest.raises(LocalError, match="non-standard notation"):
-        normal_host(text)
+        normalize_host(text)
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ def test_nonstandard_address_notation_is_rejected(text):
 )
 def test_invalid_host_name_is_rejected(text):
     with pytest.raises(LocalError, match="invalid host name"):
-        normal_host(text)
+        normalize_host(text)
 
 
 # --- allow-lists ---

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from pubsub_nodes import CAP, Net, until
+from pubsub_nodes import CAP, PubSubNetwork, until
 
 from wetware.errors import RemoteError
 from wetware.services.pubsub import receiver
@@ -17,7 +17,7 @@ async def contents(messages, count):
 
 
 async def test_order_is_kept_across_handles_of_a_topic():
-    async with Net(1) as (node,):
+    async with PubSubNetwork(1) as (node,):
         router = node.router()
         handles = [await join(router, "news") for _ in range(2)]
         async with (await node.topic()).subscribe() as messages:
@@ -28,13 +28,13 @@ async def test_order_is_kept_across_handles_of_a_topic():
 
 async def test_publishes_are_batched_per_loop_iteration(monkeypatch):
     calls = []
-    publish = TopicServer.publish_here
+    publish = TopicServer.publish_locally
     monkeypatch.setattr(
         TopicServer,
-        "publish_here",
+        "publish_locally",
         lambda self, messages: calls.append(len(messages)) or publish(self, messages),
     )
-    async with Net(1) as (node,):
+    async with PubSubNetwork(1) as (node,):
         topic = await join(node.router(), "news")
         for _ in range(BATCH_MESSAGES + 100):
             await topic.publish(b"x")
@@ -43,7 +43,7 @@ async def test_publishes_are_batched_per_loop_iteration(monkeypatch):
 
 
 async def test_messages_are_flushed_before_the_client_closes():
-    async with Net(1) as (node,):
+    async with PubSubNetwork(1) as (node,):
         topic = await join(node.router(), "news")
         async with (await node.topic()).subscribe() as messages:
             for number in range(10):
@@ -55,7 +55,7 @@ async def test_messages_are_flushed_before_the_client_closes():
 
 async def test_endless_publisher_does_not_starve_other_tasks():
     """The publisher runs in the same process as its node."""
-    async with Net(1) as (node,):
+    async with PubSubNetwork(1) as (node,):
         topic = await node.topic()
         turns = []
 
@@ -74,7 +74,7 @@ async def test_endless_publisher_does_not_starve_other_tasks():
 
 
 async def test_publish_by_a_revoked_account_reports_the_reason():
-    async with Net(1) as (node,):
+    async with PubSubNetwork(1) as (node,):
         topic = await node.topic()
         await topic.publish(b"one")
         await topic.drain()
@@ -90,7 +90,7 @@ async def test_publish_by_a_revoked_account_reports_the_reason():
 async def test_small_batches_are_acknowledged_three_at_a_time(monkeypatch):
     """Messages are delivered before the publisher gets its acknowledgement."""
     monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", CAP)
-    async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
+    async with PubSubNetwork(2) as (here, there), (await here.topic()).subscribe() as messages:
         topic = await there.topic()
         outbox = there.relays._outboxes[here.me]
         for number in (1, 2, 3):
@@ -101,7 +101,7 @@ async def test_small_batches_are_acknowledged_three_at_a_time(monkeypatch):
 
 
 async def test_single_batch_is_acknowledged_after_a_delay():
-    async with Net(2) as (here, there), (await here.topic()).subscribe() as messages:
+    async with PubSubNetwork(2) as (here, there), (await here.topic()).subscribe() as messages:
         await (await there.topic()).publish(b"one")
         assert await contents(messages, 1) == [b"one"]
         await until(lambda: not there.relays._outboxes[here.me]._in_flight)

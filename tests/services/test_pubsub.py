@@ -5,7 +5,7 @@ import contextlib
 import gc
 
 import pytest
-from pubsub_nodes import CAP, Counting, Keeper, Net, key_of, until
+from pubsub_nodes import CAP, LossCountingConsumer, PubSubNetwork, RecordingConsumer, key_of, until
 
 from wetware.base import quota as quota_module
 from wetware.capnp.client import release
@@ -18,7 +18,7 @@ from wetware.services.pubsub.topic import join
 
 @pytest.fixture
 async def node():
-    async with Net(1) as (post,):
+    async with PubSubNetwork(1) as (post,):
         yield post
 
 
@@ -52,7 +52,7 @@ def test_interface_ids_match_the_go_implementation():
 async def test_consumer_receives_published_messages(node):
     topic = (await node.router().join(name="news")).topic
     assert (await topic.name()).name == "news"
-    consumer = Keeper()
+    consumer = RecordingConsumer()
     call = await subscribed(node, topic, consumer)
     for number in range(10):
         await topic.publish(msg=b"%d" % number)
@@ -66,7 +66,7 @@ async def test_handles_are_independent(node):
     """Releasing the first of 32 handles affects no other, even with calls in flight."""
     router = node.router()
     first, *others = [(await router.join(name="news")).topic for _ in range(32)]
-    consumer = Keeper()
+    consumer = RecordingConsumer()
     call = await subscribed(node, first, consumer)
     release(first)
     gc.collect()
@@ -99,7 +99,7 @@ async def test_refused_publish_does_not_affect_later_ones(node):
 
 async def test_failing_consumer_ends_only_its_subscription(node):
     topic = (await node.router().join(name="news")).topic
-    bad, good = Keeper(fails=True), Keeper()
+    bad, good = RecordingConsumer(fails=True), RecordingConsumer()
     first = await subscribed(node, topic, bad)
     second = await subscribed(node, topic, good, count=2)
     await topic.publish(msg=b"1")
@@ -115,7 +115,7 @@ async def test_failing_consumer_ends_only_its_subscription(node):
 async def test_stalled_subscriber_loses_messages_without_blocking_others(node):
     """A subscriber that supports loss notifications is told how many messages it missed."""
     topic = (await node.router().join(name="news")).topic
-    stuck, counting, good = Keeper(), Counting(), Keeper()
+    stuck, counting, good = RecordingConsumer(), LossCountingConsumer(), RecordingConsumer()
     calls = [
         await subscribed(node, topic, stuck, buf=4),
         await subscribed(node, topic, counting, buf=4, count=2),
@@ -141,7 +141,7 @@ async def test_stalled_subscriber_loses_messages_without_blocking_others(node):
 
 async def test_disconnected_client_leaves_no_state(node):
     topic = (await node.router().join(name="news")).topic
-    call = await subscribed(node, topic, Keeper())
+    call = await subscribed(node, topic, RecordingConsumer())
     for connection in list(node.net.client.connections):
         connection.kill("the client is gone")
     await asyncio.wait([call])
@@ -228,7 +228,7 @@ async def test_subscription_does_not_count_as_another_topic(node):
 async def test_revoked_account_loses_topics_and_subscriptions(node):
     router = node.router()
     topic = (await router.join(name="news")).topic
-    theirs = await subscribed(node, topic, Keeper())
+    theirs = await subscribed(node, topic, RecordingConsumer())
     mine = await node.topic()
     node.pubsub.revoke(key_of(99).peer, "the account is locked")
     for refused in (theirs, topic.publish(msg=b"more"), router.join(name="other")):

@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 from cluster_of_nodes import Place
-from pubsub_nodes import CAP, Net, until
+from pubsub_nodes import CAP, PubSubNetwork, until
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster_client import connect
@@ -43,7 +43,7 @@ async def take(messages, count):
 
 
 async def test_every_node_receives_every_message_once():
-    async with Net(4) as posts, listening(*posts) as subscriptions:
+    async with PubSubNetwork(4) as posts, listening(*posts) as subscriptions:
         topics = [await post.topic() for post in posts]
         for number in range(5):
             for post, topic in zip(posts, topics, strict=True):
@@ -62,7 +62,7 @@ async def test_every_node_receives_every_message_once():
 
 
 async def test_unsubscribed_node_receives_nothing():
-    async with Net(3) as posts:
+    async with PubSubNetwork(3) as posts:
         async with listening(posts[0]) as (messages,):
             assert posts[1].connections == posts[2].connections == {}
             topic = await posts[1].topic()
@@ -72,7 +72,7 @@ async def test_unsubscribed_node_receives_nothing():
             assert await take(messages, 1) == [(posts[1].me, b"this", 0)]
             assert posts[0].pubsub.topics.ignored == posts[2].pubsub.topics.ignored == 0
             assert posts[1].connections == {}  # published messages use the subscriber's connection
-        await until(lambda: not posts[1].pubsub.topics.interested("news"))
+        await until(lambda: not posts[1].pubsub.topics.subscribed_peers("news"))
 
 
 async def test_batch_is_encoded_once_for_all_nodes(monkeypatch):
@@ -80,7 +80,7 @@ async def test_batch_is_encoded_once_for_all_nodes(monkeypatch):
     monkeypatch.setattr(
         outbox, "pack_messages", lambda messages: written.append(messages) or pack_messages(messages)
     )
-    async with Net(5) as posts, listening(*posts[1:]) as subscriptions:
+    async with PubSubNetwork(5) as posts, listening(*posts[1:]) as subscriptions:
         topic = await posts[0].topic()
         await topic.publish(*[b"%d" % number for number in range(100)])
         for messages in subscriptions:
@@ -89,30 +89,30 @@ async def test_batch_is_encoded_once_for_all_nodes(monkeypatch):
 
 
 async def test_cut_connection_is_reopened():
-    async with Net(2) as posts, listening(posts[0]) as (messages,):
+    async with PubSubNetwork(2) as posts, listening(posts[0]) as (messages,):
         topic = await posts[1].topic()
         await topic.publish(b"1")
         assert (await take(messages, 1))[0][1] == b"1"
         posts[0].cut(posts[1].me)
         await until(lambda: posts[0].connections)
-        await posts[0].relays._spread()
+        await posts[0].relays._wait_announced()
         await topic.publish(b"2")
         assert (await take(messages, 1)) == [(posts[1].me, b"2", 0)]
 
 
 async def test_messages_missed_while_disconnected_are_counted():
-    async with Net(2) as posts, listening(posts[0]) as (messages,):
+    async with PubSubNetwork(2) as posts, listening(posts[0]) as (messages,):
         topic = await posts[1].topic()
         await topic.publish(b"1")
         await take(messages, 1)
         posts[0].deaf.add(posts[1].me)
         posts[0].cut(posts[1].me)
         await topic.publish(b"2")
-        await until(lambda: not posts[1].pubsub.topics.interested("news"))
+        await until(lambda: not posts[1].pubsub.topics.subscribed_peers("news"))
         await topic.publish(b"3", b"4")
         await topic.drain()
         posts[0].deaf.clear()
-        await until(lambda: posts[1].pubsub.topics.interested("news"))
+        await until(lambda: posts[1].pubsub.topics.subscribed_peers("news"))
         await topic.publish(b"5")
         assert (await take(messages, 1)) == [(posts[1].me, b"5", 3)]
 
@@ -120,7 +120,7 @@ async def test_messages_missed_while_disconnected_are_counted():
 async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
     """Its queue is bounded, and it learns how much it missed even if no message follows."""
     monkeypatch.setattr(outbox, "MAX_QUEUED_BATCHES", 5)
-    async with Net(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):
+    async with PubSubNetwork(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):
         gate = asyncio.Event()
 
         at_once = Receiver.deliver_row
@@ -149,7 +149,7 @@ async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
 
 
 async def test_batch_with_a_bad_signature_is_refused():
-    async with Net(3) as posts, listening(posts[0]) as (messages,):
+    async with PubSubNetwork(3) as posts, listening(posts[0]) as (messages,):
         receiver = Relay_Receiver(posts[1].relays._outboxes[posts[0].me]._receiver)
         false = encode_batch(posts[2].key, Batch("news", 1, 0, (b"false",)))
         with pytest.raises(RemoteError, match="signature"):
@@ -164,7 +164,7 @@ async def test_batch_with_a_bad_signature_is_refused():
 
 
 async def test_non_members_are_refused():
-    async with Net(2) as posts:
+    async with PubSubNetwork(2) as posts:
         relay = await posts[0].relay(posts[1].me)
         posts[1].net.posts = [posts[1]]  # the other node is not a known member yet
         try:
@@ -172,23 +172,23 @@ async def test_non_members_are_refused():
                 await relay.wants(topics=["news"], receiver=None)
         finally:
             posts[1].net.posts = posts
-        assert posts[1].pubsub.topics.interested("news") == []
+        assert posts[1].pubsub.topics.subscribed_peers("news") == []
         with pytest.raises(RemoteError, match="receiver"):
             await relay.wants(topics=["news"], receiver=None)
 
 
 async def test_departed_node_is_forgotten():
-    async with Net(2) as posts, listening(posts[0]):
-        assert posts[1].pubsub.topics.interested("news") == [posts[0].me]
-        posts[1].relays.gone(posts[0].me)
-        assert posts[1].pubsub.topics.interested("news") == []
+    async with PubSubNetwork(2) as posts, listening(posts[0]):
+        assert posts[1].pubsub.topics.subscribed_peers("news") == [posts[0].me]
+        posts[1].relays.on_peer_left(posts[0].me)
+        assert posts[1].pubsub.topics.subscribed_peers("news") == []
         assert posts[1].relays._outboxes == {}
 
 
 # --- over the cluster's own connections ---
 async def test_pubsub_works_across_a_cluster_and_a_restart(tmp_path):
     async with Place(tmp_path) as place:
-        nodes = await place.several(3)
+        nodes = await place.start_nodes(3)
         async with connect(runtime=place.runtime, key=ephemeral_key()) as client:
             mine = await join(router_of(client.session), "news")
             topics = [await node.topic("news") for node in nodes]
@@ -209,7 +209,7 @@ async def test_late_joining_node_can_publish_to_subscribers(tmp_path):
         async with topic.subscribe() as messages:
             late = await place.start()
             theirs = await late.topic("news")
-            await until(lambda: late.pubsub.topics.interested("news"))
+            await until(lambda: late.pubsub.topics.subscribed_peers("news"))
             await theirs.publish(b"hello")
             assert await take(messages, 1) == [(late.me, b"hello", 0)]
 

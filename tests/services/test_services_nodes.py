@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import CAP, QUICK, Place, all_see_all
+from cluster_of_nodes import CAP, FAST_FAILURE_DETECTION, Place, all_see_all
 from memory_cluster import SLEEP
 
 from wetware import Cluster, Node, RemoteNode, connect
@@ -28,7 +28,9 @@ async def three(tmp_path):
         contextlib.AsyncExitStack() as away,
     ):
         here = await place.start(one)
-        there = await away.enter_async_context(Cluster(other, runtime=place.runtime, settings=QUICK))
+        there = await away.enter_async_context(
+            Cluster(other, runtime=place.runtime, settings=FAST_FAILURE_DETECTION)
+        )
         await all_see_all([here, there])
         async with connect([here.address], runtime=place.runtime, key=ephemeral_key()) as client:
             first = RemoteNode(client.session, timeout=CAP)

@@ -109,7 +109,7 @@ def test_invalid_topic_name_is_rejected(name):
     with pytest.raises(LocalError):
         core.join(name)
     with pytest.raises(LocalError):
-        core.topics.wants(OTHER, [name], 0.0)
+        core.topics.set_peer_subscriptions(OTHER, [name], 0.0)
 
 
 def test_topics_are_bounded():
@@ -127,12 +127,12 @@ def test_batches_go_only_to_subscribed_nodes():
     core = Core()
     hold = core.join()
     assert not core.topics.publish(hold.topic, [b"1"])
-    core.topics.wants(OTHER, ["news", "else"], 0.0)
+    core.topics.set_peer_subscriptions(OTHER, ["news", "else"], 0.0)
     assert core.topics.publish(hold.topic, [b"2", b"3"])
-    core.topics.wants(THIRD, ["news"], 0.0)
+    core.topics.set_peer_subscriptions(THIRD, ["news"], 0.0)
     assert core.topics.publish(hold.topic, [b"4"])
     assert core.sent() == [(1, (b"2", b"3", b"4"), [OTHER, THIRD])]
-    core.topics.wants(OTHER, ["else"], 1.0)  # replaces the previous interest
+    core.topics.set_peer_subscriptions(OTHER, ["else"], 1.0)  # replaces the previous interest
     core.topics.publish(hold.topic, [b"5"])
     assert core.sent() == [(4, (b"5",), [THIRD])]
     core.topics.forget(THIRD)
@@ -142,28 +142,28 @@ def test_batches_go_only_to_subscribed_nodes():
 
 def test_remote_subscription_expires():
     core = Core()
-    core.topics.wants(OTHER, ["news"], 0.0)
-    core.topics.wants(THIRD, ["news"], 1.0)
+    core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
+    core.topics.set_peer_subscriptions(THIRD, ["news"], 1.0)
     assert core.topics.expire(SUBSCRIPTION_TTL_SECONDS - 0.1) == []
-    core.topics.wants(THIRD, ["news"], 20.0)
+    core.topics.set_peer_subscriptions(THIRD, ["news"], 20.0)
     assert core.topics.expire(SUBSCRIPTION_TTL_SECONDS) == [OTHER]
-    assert core.topics.interested("news") == [THIRD]
-    core.topics.wants(THIRD, [], 21.0)
+    assert core.topics.subscribed_peers("news") == [THIRD]
+    core.topics.set_peer_subscriptions(THIRD, [], 21.0)
     assert core.topics.expire(1000.0) == []
 
 
 def test_number_of_remote_subscriptions_is_limited():
     core = Core()
-    core.topics.wants(OTHER, ["news"], 0.0)
+    core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     with pytest.raises(LimitError):
-        core.topics.wants(OTHER, [str(number) for number in range(MAX_TOPICS + 1)], 0.0)
-    assert core.topics.interested("news") == [OTHER]
+        core.topics.set_peer_subscriptions(OTHER, [str(number) for number in range(MAX_TOPICS + 1)], 0.0)
+    assert core.topics.subscribed_peers("news") == [OTHER]
 
 
 def test_batches_are_bounded():
     core = Core()
     hold = core.join()
-    core.topics.wants(OTHER, ["news"], 0.0)
+    core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     core.topics.publish(hold.topic, [b""] * (BATCH_MESSAGES + 1))
     core.topics.publish(
         hold.topic, [b"x" * MAX_MESSAGE, b"y" * (BATCH_BYTES // 2), b"z" * (BATCH_BYTES // 2)]
@@ -196,7 +196,7 @@ def test_gaps_are_counted_and_duplicates_dropped():
 def test_announced_sequence_number_excludes_unsent_messages():
     core = Core()
     hold = core.join()
-    core.topics.wants(OTHER, ["news"], 0.0)
+    core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)
     core.topics.publish(hold.topic, [b"1", b"2"])
     assert core.topics.position("news").first == 0  # these two are still to be sent
     core.topics.flush()
@@ -215,7 +215,7 @@ def test_every_message_is_delivered_once_or_counted_as_lost(seed):
     for one in peers:
         for other in peers:
             if one != other:
-                cores[one].topics.wants(other, ["news"], 0.0)
+                cores[one].topics.set_peer_subscriptions(other, ["news"], 0.0)
     published = dict.fromkeys(peers, 0)
     heard = {peer: [] for peer in peers}
     lost = dict.fromkeys(peers, 0)

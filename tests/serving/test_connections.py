@@ -1,7 +1,7 @@
 """A client connection: what the process and the client receive, and when the connection is closed."""
 
 import pytest
-from scripted_connection import Talk
+from scripted_connection import ScriptedConnection
 
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS
 from wetware.serving.core.request_head import MAX_HEADER_BYTES
@@ -25,7 +25,7 @@ def status(content):
 
 # --- what a process receives
 def test_trailers_are_dropped():
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(CHUNKED, b"1\r\na\r\n0\r\nx-user: admin\r\nx-more: 1\r\n\r\n")
     talk.answer()
     talk.says(GET)
@@ -41,7 +41,7 @@ def test_unknown_upgrade_is_served_as_plain_http(framing, body, cut):
     """Java's client requests an HTTP/2 upgrade with its first request."""
     head = b"POST / HTTP/1.1\r\nhost: a\r\nconnection: upgrade, http2-settings\r\nupgrade: h2c\r\n"
     whole = (head + framing + b"\r\n\r\n" + body) * 2 + GET
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(*filter(None, (whole[:cut], whole[cut:])))
     for _ in range(3):
         assert talk.answer(b"ok")
@@ -54,24 +54,24 @@ def test_unknown_upgrade_is_served_as_plain_http(framing, body, cut):
 
 
 def test_100_continue_is_sent_when_the_request_is_reached():
-    talk = Talk()
+    talk = ScriptedConnection()
     expecting = POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n")
     talk.says(GET + expecting)
     assert talk.heard == b""
     talk.answer(b"first")
     talk.waits(40)
     assert talk.heard.endswith(b"first"), "it is the program's turn"
-    talk.asked[1].said(TAKEN, LENGTH.pack(0))
+    talk.asked[1].handle_record(TAKEN, LENGTH.pack(0))
     assert talk.heard == b"HTTP/1.1 100 Continue\r\n\r\n"
     talk.says(b"hello")
     talk.answer(b"second")
     talk.says(expecting.replace(b"HTTP/1.1", b"HTTP/1.0"))
-    talk.asked[2].said(TAKEN, LENGTH.pack(0))
+    talk.asked[2].handle_record(TAKEN, LENGTH.pack(0))
     assert b"100" not in talk.heard
 
 
 def test_final_response_can_replace_100_continue():
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n"))
     talk.answer(b"no", 401)
     assert status(talk.heard) == 401
@@ -79,7 +79,7 @@ def test_final_response_can_replace_100_continue():
 
 
 def test_oversized_body_gets_413_instead_of_100_continue():
-    talk = Talk(body=4)
+    talk = ScriptedConnection(body=4)
     talk.says(POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n"))
     assert status(talk.heard) == 413
 
@@ -100,7 +100,7 @@ def test_oversized_body_gets_413_instead_of_100_continue():
 )
 def test_error_response_follows_earlier_pipelined_responses(wrong, code):
     for before in range(3):
-        talk = Talk()
+        talk = ScriptedConnection()
         talk.says(GET * before, wrong, b"more")
         for _ in range(before):
             assert talk.heard == b""
@@ -111,13 +111,13 @@ def test_error_response_follows_earlier_pipelined_responses(wrong, code):
 
 
 def test_unknown_method_gets_501():
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(b"BREW /pot HTTP/1.1\r\nhost: a\r\n\r\n")
     assert status(talk.heard) == 501
 
 
 def test_chunked_http_10_request_closes_the_connection():
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(CHUNKED.replace(b"HTTP/1.1", b"HTTP/1.0\r\nconnection: keep-alive") + b"0\r\n\r\n")
     talk.answer()
     assert b"connection: close\r\n" in talk.heard
@@ -134,7 +134,7 @@ CONVERSATION = (
 def test_silent_client_times_out_in_any_state(answers, at_once):
     """This holds whether or not the program responds."""
     for cut in range(len(CONVERSATION)):
-        talk = Talk()
+        talk = ScriptedConnection()
         said = CONVERSATION[:cut]
         talk.says(said) if at_once else talk.says(*(said[at : at + 1] for at in range(cut)))
         answered = 0
@@ -147,7 +147,7 @@ def test_silent_client_times_out_in_any_state(answers, at_once):
 
 
 def test_slowly_sent_request_header_gets_408():
-    talk = Talk()
+    talk = ScriptedConnection()
     for _ in range(int(HEADER_TIMEOUT_SECONDS) + 2):
         talk.says(b"x" if talk.now else b"GET /")
         talk.waits(1)
@@ -155,7 +155,7 @@ def test_slowly_sent_request_header_gets_408():
 
 
 def test_slow_reader_is_not_disconnected():
-    talk = Talk(idle=3)
+    talk = ScriptedConnection(idle=3)
     talk.says(GET)
     talk.begin(b"a" * 1000)
     talk.transport.unread = 1000
@@ -172,7 +172,7 @@ def test_slow_reader_is_not_disconnected():
 
 
 def test_stalled_reader_is_disconnected():
-    talk = Talk(idle=3)
+    talk = ScriptedConnection(idle=3)
     talk.says(GET)
     talk.begin(b"a" * 1000)
     talk.transport.unread = 500
@@ -182,7 +182,7 @@ def test_stalled_reader_is_disconnected():
 
 
 def test_pipelining_client_that_never_reads_is_disconnected():
-    talk = Talk(idle=3)
+    talk = ScriptedConnection(idle=3)
     talk.says(GET)
     talk.answer(b"a" * 1000)
     talk.transport.unread = 1000
@@ -195,7 +195,7 @@ def test_pipelining_client_that_never_reads_is_disconnected():
 
 def test_chunk_framing_overhead_is_bounded():
     for endless in (b"x: " + b"a" * 1000, b"x: y\r\n" * 100):
-        talk = Talk()
+        talk = ScriptedConnection()
         talk.says(CHUNKED, b"1\r\na\r\n0\r\n", *[endless] * (MAX_HEADER_BYTES // 500))
         assert status(talk.heard) == 431
 
@@ -203,7 +203,7 @@ def test_chunk_framing_overhead_is_bounded():
 # --- closing
 def test_early_response_drains_the_request_before_closing():
     """The rest is read and discarded, because closing could reset the connection and lose the response."""
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(CHUNKED, b"2\r\nhe\r\n")
     talk.answer(b"no")
     assert talk.transport.end == "half"
@@ -217,7 +217,7 @@ def test_early_response_drains_the_request_before_closing():
 
 def test_connection_is_reused_after_a_short_unread_body():
     """Clients often send the body in a separate packet."""
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(POST)
     talk.answer(b"no", 405)
     assert b"close" not in talk.heard
@@ -231,7 +231,7 @@ def test_connection_is_reused_after_a_short_unread_body():
 
 
 def test_half_closed_client_still_gets_its_responses():
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(GET * 2)
     assert talk.connection.eof_received()
     assert talk.worker.told == [(LEFT, 1)], "the program may want to know"
@@ -239,14 +239,14 @@ def test_half_closed_client_still_gets_its_responses():
     talk.answer(b"second")
     assert talk.heard.endswith(b"second")
     assert talk.transport.end == "closed"
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(POST)
     assert not talk.connection.eof_received(), "half a request is none"
 
 
 def test_truncated_unframed_response_aborts_the_connection():
     for version, end in ((b"HTTP/1.0", "reset"), (b"HTTP/1.1", "aborted")):
-        talk = Talk()
+        talk = ScriptedConnection()
         talk.says(GET.replace(b"HTTP/1.1", version))
         talk.begin(b"the first half")
         talk.asked[0].lost(502, "the program has ended")
@@ -254,7 +254,7 @@ def test_truncated_unframed_response_aborts_the_connection():
 
 
 def test_streaming_response_may_start_before_the_request_ends():
-    talk = Talk(answer=5, idle=LAST)
+    talk = ScriptedConnection(answer=5, idle=LAST)
     talk.says(POST)
     talk.begin(b"so far")
     talk.says(b"he")
@@ -263,7 +263,7 @@ def test_streaming_response_may_start_before_the_request_ends():
 
 
 def test_responses_are_counted_by_status_class():
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(GET)
     talk.answer()
     talk.says(b"not HTTP\r\n\r\n")

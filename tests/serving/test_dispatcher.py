@@ -16,8 +16,8 @@ def test_requests_go_to_a_free_process():
     assert dispatcher.offer("a") is first
     assert dispatcher.offer("b") is second
     assert dispatcher.offer("c") is None, "both may be busy"
-    assert dispatcher.free(second) == ["c"]
-    assert dispatcher.free(first) == []
+    assert dispatcher.next_batch(second) == ["c"]
+    assert dispatcher.next_batch(first) == []
     assert dispatcher.offer("d") is first
 
 
@@ -25,9 +25,9 @@ def test_process_with_the_fewest_requests_is_preferred():
     dispatcher = Dispatcher()
     first, second = places(dispatcher, 2)
     assert dispatcher.offer("waits for an hour") is first
-    assert dispatcher.free(first) == []
+    assert dispatcher.next_batch(first) == []
     assert dispatcher.offer("b") is second
-    assert dispatcher.free(second) == []
+    assert dispatcher.next_batch(second) == []
     second.open -= 1
     assert dispatcher.offer("c") is second
 
@@ -37,7 +37,7 @@ def test_stuck_process_delays_only_its_own_requests():
     _looping, other = places(dispatcher, 2)
     dispatcher.offer("loops")
     answered = [number for number in range(20) if dispatcher.offer(number) is other]
-    while given := dispatcher.free(other):
+    while given := dispatcher.next_batch(other):
         answered += given
     assert answered == list(range(20))
 
@@ -47,11 +47,11 @@ def test_queued_requests_are_shared_among_processes():
     first, second = places(dispatcher, 2)
     for number in range(12):
         dispatcher.offer(number)
-    first.took(1, 0.001)
-    second.took(1, 0.001)
-    assert dispatcher.free(first) == [2, 3, 4, 5, 6]
-    assert dispatcher.free(second) == [7, 8, 9]
-    assert dispatcher.free(first) == [10]
+    first.record_latency(1, 0.001)
+    second.record_latency(1, 0.001)
+    assert dispatcher.next_batch(first) == [2, 3, 4, 5, 6]
+    assert dispatcher.next_batch(second) == [7, 8, 9]
+    assert dispatcher.next_batch(first) == [10]
 
 
 def test_slow_process_gets_one_request_at_a_time():
@@ -59,12 +59,12 @@ def test_slow_process_gets_one_request_at_a_time():
     (place,) = places(dispatcher, 1)
     for number in range(30):
         dispatcher.offer(number)
-    place.took(2, 1.0)
-    assert dispatcher.free(place) == [1]
-    place.took(1, 0.0125)
-    assert dispatcher.free(place) == [2, 3, 4, 5]
-    place.took(1, 0)
-    assert len(dispatcher.free(place)) == 16
+    place.record_latency(2, 1.0)
+    assert dispatcher.next_batch(place) == [1]
+    place.record_latency(1, 0.0125)
+    assert dispatcher.next_batch(place) == [2, 3, 4, 5]
+    place.record_latency(1, 0)
+    assert len(dispatcher.next_batch(place)) == 16
 
 
 def test_requests_queue_until_the_first_process_starts():
@@ -82,7 +82,7 @@ def test_fresh_mode_uses_each_process_once():
     assert dispatcher.offer("a") is first
     assert dispatcher.offer("b") is second
     assert dispatcher.offer("c") is None
-    assert dispatcher.free(first) == [], "it has had one"
+    assert dispatcher.next_batch(first) == [], "it has had one"
     third = WorkerSlot()
     assert dispatcher.add(third) == ["c"]
     assert dispatcher.places == []
@@ -95,4 +95,4 @@ def test_removed_process_gets_no_requests():
     dispatcher.remove(first)
     assert dispatcher.offer("a") is second
     assert dispatcher.offer("b") is None
-    assert dispatcher.free(first) == []
+    assert dispatcher.next_batch(first) == []

@@ -206,8 +206,8 @@ async def test_idle_and_slow_clients_time_out(node):
         assert (await idle.ask("/")).status == 200
         assert await idle.reader.read() == b"", "nothing was asked for a while"
         slow.writer.write(b"GET / HTTP")
-        await until(lambda: any(connection.asks for connection in site.connections))
-        site.look(site.now + 100)
+        await until(lambda: any(connection.has_pending_request for connection in site.connections))
+        site.check_deadlines(site.now + 100)
         assert (await slow.reader.read()).startswith(b"HTTP/1.1 408 ")
 
 
@@ -281,7 +281,7 @@ async def test_looping_process_is_replaced(node, caplog):
     await until(lambda: any(worker.open for worker in site.workers))
     for _ in range(10):
         assert (await get(site.address)).body == b"hello"
-    site.look(site.now + 100)
+    site.check_deadlines(site.now + 100)
     assert (await looping).status == 504
     await until(lambda: "replacing it" in caplog.text)  # may be logged after the response
     for _ in range(4):

@@ -1,7 +1,7 @@
 """WebSocket connections without a network or a process: frames are fed in, and a client parses the output."""
 
 import pytest
-from scripted_connection import Talk
+from scripted_connection import ScriptedConnection
 from wsproto.connection import Connection, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, Pong, TextMessage
 
@@ -14,7 +14,7 @@ HELLO = (
 )
 
 
-class Chat(Talk):
+class Chat(ScriptedConnection):
     """A WebSocket that the program has accepted."""
 
     def __init__(self, headers=b"", subprotocol=b"", early=b"", **settings):
@@ -27,7 +27,7 @@ class Chat(Talk):
 
     def tells(self, kind, content):
         """Send a message from the program."""
-        self.asked[0].said(kind, content)
+        self.asked[0].handle_record(kind, content)
 
     def sends(self, event):
         self.says(self.client.send(event))
@@ -67,7 +67,7 @@ def test_handshake_response_has_the_required_headers():
     ],
 )
 def test_invalid_handshake_is_refused(old, new, status):
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(HELLO.replace(old, new))
     answer = talk.heard
     assert answer.startswith(b"HTTP/1.1 %d " % status)
@@ -84,7 +84,7 @@ def test_invalid_handshake_is_refused(old, new, status):
     ],
 )
 def test_request_without_upgrade_is_plain_http(hello):
-    talk = Talk()
+    talk = ScriptedConnection()
     talk.says(hello)
     assert talk.answer(b"a page")
     assert talk.heard.endswith(b"a page")

@@ -11,7 +11,7 @@ from web_server import WebServer
 from wetware import Serve, Usage
 from wetware.errors import LocalError
 from wetware.schema.core_capnp import Session
-from wetware.spawn.usage import RemoteShare, UsageTotals
+from wetware.spawn.usage import RemoteUsage, UsageTotals
 
 APP = """
 from wetware.guest import granted
@@ -56,13 +56,13 @@ def test_memory_usage_is_the_peak_of_the_total_over_all_processes():
 async def test_remote_usage_is_counted_once():
     class Process:
         async def info(self):
-            share.told(UsageTotals(2.0, 10, 3, 2, 1))
+            share.apply_totals(UsageTotals(2.0, 10, 3, 2, 1))
 
     usage, process = Usage(), Process()
-    share = RemoteShare(usage, process.info)
+    share = RemoteUsage(usage, process.info)
     for _ in range(2):
         await usage.refresh()
-    share.told(UsageTotals(float("nan"), 1 << 60, 9, 9, 9))
+    share.apply_totals(UsageTotals(float("nan"), 1 << 60, 9, 9, 9))
     assert usage.totals == UsageTotals(2.0, 10, 3, 2, 1)
     del process
     await usage.refresh()

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PLACE = ROOT / "build" / "aarch64"
+INSTALL_DIR = ROOT / "build" / "aarch64"
 TOOLS = {"qemu-aarch64": "qemu-user", "mmdebstrap": "mmdebstrap"}
 DEBIAN = ("bookworm", "http://deb.debian.org/debian")  # its Python is 3.11
 PACKAGES = "python3,libsqlite3-0,libssl3,libgcc-s1,libstdc++6"
@@ -35,15 +35,15 @@ def python():
     missing = [package for tool, package in TOOLS.items() if not shutil.which(tool)]
     if missing:
         pytest.skip(f"needs Debian's packages {' and '.join(missing)}")
-    program = PLACE / "python"
+    program = INSTALL_DIR / "python"
     if not program.exists():
-        shutil.rmtree(PLACE, ignore_errors=True)
-        PLACE.mkdir(parents=True)
-        _unpack(PLACE / "debian")
-        _install(PLACE / "site")
+        shutil.rmtree(INSTALL_DIR, ignore_errors=True)
+        INSTALL_DIR.mkdir(parents=True)
+        _unpack(INSTALL_DIR / "debian")
+        _install(INSTALL_DIR / "site")
         program.write_text(
-            f'#!/bin/sh\nexport PYTHONPATH="{ROOT / "src"}:{PLACE / "site"}"\n'
-            f'exec qemu-aarch64 -L "{PLACE}/debian" "{PLACE}/debian/usr/bin/python3" "$@"\n'
+            f'#!/bin/sh\nexport PYTHONPATH="{ROOT / "src"}:{INSTALL_DIR / "site"}"\n'
+            f'exec qemu-aarch64 -L "{INSTALL_DIR}/debian" "{INSTALL_DIR}/debian/usr/bin/python3" "$@"\n'
         )
         program.chmod(0o755)
     return program

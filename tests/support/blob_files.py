@@ -1,6 +1,6 @@
 """Helpers that create blobs from names and bytes, store them, and verify stores."""
 
-from wetware.services.blobs.incoming import Incoming
+from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore
 
@@ -32,7 +32,7 @@ def read_files(folder):
 def put(store, path, **pin):
     """Put a file or a directory into a store, as a transfer would, and return its CID."""
     blob = scan(path)
-    incoming = Incoming(store, blob.cid, blob.manifest)
+    incoming = IncomingBlob(store, blob.cid, blob.manifest)
     try:
         for number in range(blob.manifest.count):
             if not incoming.here[number]:

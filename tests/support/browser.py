@@ -17,7 +17,7 @@ __all__ = ["NEEDS_BROWSER", "Browser", "opened"]
 
 BROWSER = shutil.which("chromium")
 NEEDS_BROWSER = pytest.mark.skipif(BROWSER is None, reason="needs Debian's chromium: apt install chromium")
-ALONE = (
+OFFLINE_FLAGS = (
     *("--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"),
     *("--no-first-run", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"),
 )
@@ -26,7 +26,7 @@ ALONE = (
 @contextlib.asynccontextmanager
 async def opened(url, folder):
     """Open a page in a browser. `folder` must be empty."""
-    command = [BROWSER, "--headless=new", "--disable-gpu", f"--user-data-dir={folder}", *ALONE]
+    command = [BROWSER, "--headless=new", "--disable-gpu", f"--user-data-dir={folder}", *OFFLINE_FLAGS]
     if os.geteuid() == 0:
         command.append("--no-sandbox")  # required when running as root
     process = await asyncio.create_subprocess_exec(*command, "--remote-debugging-port=0", url, stderr=DEVNULL)

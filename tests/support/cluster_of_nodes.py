@@ -16,9 +16,13 @@ from wetware.services.channels.server import NodeChannels
 CAP = 60.0
 """Seconds after which a waiting test fails."""
 
-QUICK = Settings(tick=0.04, interval=0.2, suspect_after=0.6, dead_after=1.2, sync=1.0, ttl=3.0)
+FAST_FAILURE_DETECTION = Settings(
+    tick=0.04, interval=0.2, suspect_after=0.6, dead_after=1.2, sync=1.0, ttl=3.0
+)
 """Membership settings that detect failures quickly."""
-PATIENT = Settings(tick=0.04, interval=0.2, suspect_after=CAP / 2, dead_after=CAP, sync=1.0, ttl=CAP)
+NO_FAILURE_DETECTION = Settings(
+    tick=0.04, interval=0.2, suspect_after=CAP / 2, dead_after=CAP, sync=1.0, ttl=CAP
+)
 """Membership settings that never declare a node dead, however busy the machine is."""
 
 
@@ -34,7 +38,7 @@ class RemoteNodes:
         """Do nothing."""
 
 
-class Idle:
+class IdleNode:
     """Stands in for a node that runs no processes."""
 
     def __init__(self):
@@ -73,10 +77,10 @@ class Place:
     async def start(self, node=None, **options):
         """Start a node, which is stopped when the place closes."""
         options.setdefault("runtime", self.runtime)
-        options.setdefault("settings", QUICK)
-        return await self.stack.enter_async_context(Cluster(node or Idle(), **options))
+        options.setdefault("settings", FAST_FAILURE_DETECTION)
+        return await self.stack.enter_async_context(Cluster(node or IdleNode(), **options))
 
-    async def several(self, count, **options):
+    async def start_nodes(self, count, **options):
         """Start nodes, and wait until they all see each other."""
         clusters = [await self.start(**options) for _ in range(count)]
         await all_see_all(clusters)

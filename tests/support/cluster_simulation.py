@@ -22,10 +22,10 @@ PER_TURN = 32  # messages that a node handles per loop iteration, as in `udp`
 
 
 def peer_number(number):
-    return PeerId.of_public_key(blake2b(number.to_bytes(4, "big"), digest_size=32).digest())
+    return PeerId.from_public_key(blake2b(number.to_bytes(4, "big"), digest_size=32).digest())
 
 
-class Voice:
+class FakeGossipSigner:
     def __init__(self, me):
         self.me = me
 
@@ -49,14 +49,20 @@ class Node:
         self.cost = 0.0  # seconds per message sent or received, and per tick
         seed = world.random.random()
         self.core = Gossip(
-            peer, Voice(peer), epoch, random.Random(seed), self.clock(world), world.settings, contacts
+            peer,
+            FakeGossipSigner(peer),
+            epoch,
+            random.Random(seed),
+            self.clock(world),
+            world.settings,
+            contacts,
         )
 
     def clock(self, world):
         return world.now + self.skew
 
 
-class World:
+class SimulatedCluster:
     def __init__(self, seed, *, loss=0.0, delay=(0.001, 0.02), settings=None):
         self.seed = seed
         self.random = random.Random(seed)
@@ -133,7 +139,7 @@ class World:
             for p in wanted
         )
 
-    def patience(self):
+    def max_timeout_multiplier(self):
         """Return the largest timeout multiplier that any node claims because of its lag."""
         return 1 + max(node.core.lag for node in self.nodes.values())
 
@@ -210,14 +216,14 @@ class World:
         self._at(self.now + self.random.uniform(*self.delay), ("message", self.nodes[to], sender, message))
 
 
-def full(seed, count, **options):
+def converged_cluster(seed, count, **options):
     """Return a running cluster whose nodes already know each other."""
-    world = World(seed, **options)
+    world = SimulatedCluster(seed, **options)
     ttl = max(world.settings.ttl, world.settings.ttl_per_node * count)
     for number in range(count):
         world.start(number, epoch=number + 1)
     peers = sorted(world.nodes)
-    beats = [Voice(p).beat(world.nodes[p].core.epoch, 1, round(ttl * 1000)) for p in peers]
+    beats = [FakeGossipSigner(p).beat(world.nodes[p].core.epoch, 1, round(ttl * 1000)) for p in peers]
     parts, table = MemberBuckets(), Table()
     for beat in beats:
         parts.put(beat.peer, beat.epoch)
@@ -242,4 +248,12 @@ def full(seed, count, **options):
     return world
 
 
-__all__ = ["Left", "Recovered", "Superseded", "Suspected", "World", "full", "peer_number"]
+__all__ = [
+    "Left",
+    "Recovered",
+    "SimulatedCluster",
+    "Superseded",
+    "Suspected",
+    "converged_cluster",
+    "peer_number",
+]

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from pages import DOMAIN, Site
 from server import Server
-from started_nodes import Started
+from started_nodes import StartedNode
 from team import VOLUME, Job
 
 from crawl import attach, begin
@@ -27,7 +27,7 @@ DEPTH = 10
 
 
 @dataclass
-class Crawled:
+class CrawlResult:
     """The result of a crawl.
 
     Attributes:
@@ -49,7 +49,7 @@ class Crawled:
     seconds: float
 
     @property
-    def twice(self):
+    def refetched_count(self):
         """Return how many pages were fetched more than once."""
         return sum(times > 1 for times in self.served.values())
 
@@ -104,11 +104,11 @@ class Crawls:
         os.environ.update(self._environment)
 
     async def start(self, name, *words, **how):
-        """Start or restart a node. `how` is passed to `Started.start`."""
+        """Start or restart a node. `how` is passed to `StartedNode.start`."""
         volume = self.path / name
         volume.mkdir(exist_ok=True)
         given = ("--meta", f"name={name}", "--http", self._server.grant, "--volume", f"{VOLUME}={volume}")
-        self.nodes[name] = await Started.start(self.path, *given, *words, **how)
+        self.nodes[name] = await StartedNode.start(self.path, *given, *words, **how)
 
     async def restart(self, names):
         """Start nodes that were killed, and wait until all nodes see each other."""
@@ -195,4 +195,4 @@ class Crawls:
                 )
             )
             fetched = dict(results.execute("SELECT place, sum(fetched) FROM workers GROUP BY place"))
-        return Crawled(truth, statuses, links, Counter(server.served), fetched, killed, seconds)
+        return CrawlResult(truth, statuses, links, Counter(server.served), fetched, killed, seconds)

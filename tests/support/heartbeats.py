@@ -6,7 +6,7 @@ from wetware.cluster.keys.identity import PeerId
 
 def peer(number):
     """Return a peer id. Peer ids sort in the order of their numbers."""
-    return PeerId.of_public_key(number.to_bytes(32, "big"))
+    return PeerId.from_public_key(number.to_bytes(32, "big"))
 
 
 def beat(number, seq=1, *, epoch=1, ttl=10_000, server=None, host="", meta=(), lag=0):

@@ -9,11 +9,11 @@ from wsproto import WSConnection
 from wsproto.connection import ConnectionType
 from wsproto.events import Request
 
-__all__ = ["Answer", "Client", "Socket", "get"]
+__all__ = ["Client", "Response", "Socket", "get"]
 
 
 @dataclass
-class Answer:
+class Response:
     status: int
     headers: dict[str, str]
     body: bytes
@@ -37,7 +37,7 @@ class Client:
         self.writer.transport.abort()  # close() would wait for data that the server never reads
         await asyncio.sleep(0)
 
-    async def ask(self, target: str, *, method: str = "GET", body: bytes = b"", headers=()) -> Answer:
+    async def ask(self, target: str, *, method: str = "GET", body: bytes = b"", headers=()) -> Response:
         """Send a complete request, and return its response."""
         await self.send(target, method=method, body=body, headers=headers)
         return await self.answer()
@@ -55,7 +55,7 @@ class Client:
             await self.writer.drain()
         self.writer.write(self._parser.send(h11.EndOfMessage()))
 
-    async def answer(self) -> Answer:
+    async def answer(self) -> Response:
         head, body = None, bytearray()
         while True:
             event = self._parser.next_event()
@@ -71,10 +71,10 @@ class Client:
             elif isinstance(event, h11.EndOfMessage):
                 assert head is not None
                 headers = {name.decode(): value.decode() for name, value in head.headers}
-                return Answer(head.status_code, headers, bytes(body))
+                return Response(head.status_code, headers, bytes(body))
 
 
-async def get(url: str, target: str = "/", **how) -> Answer:
+async def get(url: str, target: str = "/", **how) -> Response:
     """Send one request on a new connection."""
     async with Client(url) as client:
         return await client.ask(target, **how)

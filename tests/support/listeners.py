@@ -19,7 +19,7 @@ def key(number):
     return NodeKey(bytes([number]) * 32)
 
 
-class Ear(asyncio.BufferedProtocol):
+class RecordingProtocol(asyncio.BufferedProtocol):
     """Records what a connection receives.
 
     Attributes:
@@ -48,7 +48,7 @@ class Ear(asyncio.BufferedProtocol):
 
 
 @contextlib.asynccontextmanager
-async def open_door(number=1, *, ring=RING, ns="ww", **options):
+async def start_listener(number=1, *, ring=RING, ns="ww", **options):
     """Start a listener with key `number`. Yield it, its address, and a queue of accepted connections."""
     came = asyncio.Queue()
     listener = Listener(Tls(key(number)), 77, ring, ns, came.put_nowait, **options)
@@ -68,7 +68,7 @@ async def came_in(queue):
 
 
 @contextlib.asynccontextmanager
-async def raw(address):
+async def open_raw_connection(address):
     """Open an unauthenticated connection."""
     reader, writer = await asyncio.open_connection(address.host, address.port)
     try:
@@ -79,7 +79,7 @@ async def raw(address):
             await writer.wait_closed()
 
 
-async def rest(reader):
+async def read_until_closed(reader):
     """Read until the connection is closed or reset."""
     content = b""
     async with asyncio.timeout(CAP):

@@ -12,11 +12,11 @@ from wetware.cluster.keys.identity import NodeKey
 from wetware.cluster.net.dialer import UnreachableError
 from wetware.host.extension import Extension
 from wetware.host.peering import PeeringServer
-from wetware.leashes.approvals.cluster_questions import ClusterQuestions
+from wetware.leashes.approvals.cluster_questions import ClusterApprovals
 from wetware.schema.core_capnp import Session, Terminal, Terminal_Server
 from wetware.schema.peering_capnp import Peering
 from wetware.schema.process_capnp import Process_Server
-from wetware.spawn.wire import REVISION
+from wetware.spawn.wire import PROTOCOL_REVISION
 
 CAP = 60
 """Seconds after which a waiting test fails."""
@@ -58,7 +58,7 @@ class MemberQuestions(Extension):
         self.member = member
 
     def peer_capability(self, method, account):
-        return self.member.questions.here(account) if method == "questions" else None
+        return self.member.questions.local_source(account) if method == "questions" else None
 
 
 class Member:
@@ -76,7 +76,7 @@ class Member:
         self.denied = set()
         self.limits = AccountLimits()
         self.unreachable = set()
-        self.questions = ClusterQuestions(Policy(), lambda: self)
+        self.questions = ClusterApprovals(Policy(), lambda: self)
         self.connections = {}  # connections dialed from here: both vats, and this end
 
     def session_for(self, account):
@@ -84,7 +84,7 @@ class Member:
             raise LoginDeniedError(f"the account {account} may not log in here: ask who runs this node")
         session = Session.new(exec=self.node.guests.tenant(account, self.limits))
         session.local.host = "here"
-        session.local.revision = REVISION
+        session.local.revision = PROTOCOL_REVISION
         session.local.peer = self.node.guests.remote_nodes.name
         return session
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 PACKAGES = ("numpy==2.4.6", "pandas==3.1.2")
 """The compared versions: the sandbox's pandas, and a compatible numpy."""
-PLACE = Path(__file__).parents[2] / "build" / "native"
+INSTALL_DIR = Path(__file__).parents[2] / "build" / "native"
 
 
 def folder():
     """Return the folder with the packages, installing them on first use."""
-    place = PLACE / "-".join((*PACKAGES, f"{sys.version_info.minor}"))
+    place = INSTALL_DIR / "-".join((*PACKAGES, f"{sys.version_info.minor}"))
     if not place.exists():
         place.parent.mkdir(parents=True, exist_ok=True)
         pip = [sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check"]

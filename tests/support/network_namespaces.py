@@ -9,7 +9,7 @@ import secrets
 import shutil
 import subprocess
 
-__all__ = ["Host", "Network", "why_not"]
+__all__ = ["Host", "Network", "unavailable_reason"]
 
 
 def ip(*words, check=True):
@@ -19,7 +19,7 @@ def ip(*words, check=True):
     return done
 
 
-def why_not():
+def unavailable_reason():
     """Return why a network cannot be created here, or an empty string if it can."""
     if shutil.which("ip") is None:
         return "there is no `ip` (iproute2) on this machine"

@@ -62,7 +62,7 @@ def until(holds):
     return found
 
 
-class Spawned:
+class JsonLinesProcess:
     """A program that writes JSON lines.
 
     Attributes:
@@ -146,7 +146,7 @@ class Spawned:
         self.process.stderr.close()
 
 
-class NodeProcess(Spawned):
+class NodeProcess(JsonLinesProcess):
     """A node that has started."""
 
     def __init__(self, command, env):

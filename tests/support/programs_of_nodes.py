@@ -39,7 +39,7 @@ class Program(CapStore_Server):
         return {"cap": self.kept[id]}
 
 
-async def found(node, program, other_node):
+async def introduced_capability(node, program, other_node):
     """Return a program's exported capability, as introduced to another node."""
     process = Process(hook_of(node.guests.capability(program.process)))
     return await other_node.guests.remote_nodes.introduce(process)

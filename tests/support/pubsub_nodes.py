@@ -19,7 +19,7 @@ def key_of(number):
     return NodeKey(bytes([number + 1]) * 32)
 
 
-class Post:
+class PubSubNode:
     """The pub/sub part of one node.
 
     Attributes:
@@ -69,14 +69,14 @@ class Post:
         await self.vat.close()
 
 
-class Net:
+class PubSubNetwork:
     """Nodes that know each other, until the block ends."""
 
     def __init__(self, count=1):
         self.posts = []
         self.client = Vat()
         for number in range(count):
-            self.posts.append(Post(self, number))
+            self.posts.append(PubSubNode(self, number))
 
     async def __aenter__(self):
         for post in self.posts:
@@ -89,7 +89,7 @@ class Net:
         await self.client.close()
 
 
-class Keeper(Topic_Consumer_Server):
+class RecordingConsumer(Topic_Consumer_Server):
     """A consumer like those of the Go implementation's clients. It stores messages unless it is blocked.
 
     Attributes:
@@ -122,7 +122,7 @@ class Keeper(Topic_Consumer_Server):
         return self.got
 
 
-class Counting(Keeper):
+class LossCountingConsumer(RecordingConsumer):
     """A consumer that also receives loss notifications."""
 
     async def lost(self, *, count, context):

@@ -10,7 +10,7 @@ from wetware.serving.connection import HttpConnection
 from wetware.serving.settings import Serve
 from wetware.serving.wire.records import ANSWER, BEGIN, STATUS, WHOLE
 
-__all__ = ["Talk"]
+__all__ = ["ScriptedConnection"]
 
 
 class Transport:
@@ -65,14 +65,14 @@ class Worker:
     def __init__(self):
         self.told = []
 
-    def say(self, *record):
+    def send_record(self, *record):
         self.told.append(record)
 
     def forget(self, asked, *why):
         self.told.append(("forget", asked.number, *why))
 
 
-class Talk:
+class ScriptedConnection:
     """One client connection, and the site that it is connected to.
 
     Attributes:
@@ -102,7 +102,7 @@ class Talk:
     def disconnected(self, _connection):
         pass
 
-    def ask(self, asked):
+    def dispatch(self, asked):
         self.asked.append(asked)
         asked.number = len(self.asked)
         asked.worker = self.worker
@@ -131,10 +131,10 @@ class Talk:
     # --- the program
     def answer(self, body=b"", status=200, headers=b"", *, of=-1):
         """Respond to the most recent request."""
-        return self.asked[of].said(ANSWER, STATUS.pack(status, len(headers)) + headers + body)
+        return self.asked[of].handle_record(ANSWER, STATUS.pack(status, len(headers)) + headers + body)
 
     def begin(self, body=b"", status=200, headers=b""):
-        self.asked[-1].said(BEGIN, STATUS.pack(status, len(headers)) + headers + body)
+        self.asked[-1].handle_record(BEGIN, STATUS.pack(status, len(headers)) + headers + body)
 
     def end(self, body=b""):
-        self.asked[-1].said(WHOLE, body)
+        self.asked[-1].handle_record(WHOLE, body)

@@ -7,7 +7,7 @@ from wetware.kv.core.keyspace import Keyspace
 
 
 class SimulatedStore:
-    """The shared engine, or one node's view of it from `seen_by_one`, which can be partitioned.
+    """The shared engine, or one node's view of it from `node_view`, which can be partitioned.
 
     Attributes:
         written: the written keys, in order.
@@ -22,7 +22,7 @@ class SimulatedStore:
         self._chance, self._trouble = chance, trouble
         self._changed = [asyncio.Event()]
 
-    def seen_by_one(self):
+    def node_view(self):
         """Return one node's view of the same store."""
         seen = SimulatedStore(self._chance, self._trouble, self.keyspace)
         seen.written, seen._changed = self.written, self._changed
@@ -53,7 +53,7 @@ class SimulatedStore:
         committed = self.keyspace.commit(transaction)
         if committed:
             self.written += transaction.puts
-        self._tell()
+        self._notify_watchers()
         if self._chance.random() < self._trouble:
             raise OutcomeUnknownError("the answer was lost")
         return committed
@@ -77,8 +77,8 @@ class SimulatedStore:
     async def end(self, leases):
         self.leases -= set(leases)
         self.keyspace.end(leases)
-        self._tell()
+        self._notify_watchers()
 
-    def _tell(self):
+    def _notify_watchers(self):
         changed, self._changed[0] = self._changed[0], asyncio.Event()
         changed.set()

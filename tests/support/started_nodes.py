@@ -16,7 +16,7 @@ START = "from wetware.cli.main import main; main()"
 SOURCE = Path(__file__).parent.parent.parent / "src"
 
 
-class Started:
+class StartedNode:
     """A node in a process of its own.
 
     Attributes:
@@ -59,7 +59,7 @@ async def started(path, *metas, words=(), cap=4 * CAP):
     nodes = []
     async with asyncio.timeout(cap), contextlib.AsyncExitStack() as stack:
         for meta in metas:
-            node = await Started.start(path, "--meta", meta, *words)
+            node = await StartedNode.start(path, "--meta", meta, *words)
             stack.push_async_callback(node.end)
             nodes.append(node)
         client = await stack.enter_async_context(

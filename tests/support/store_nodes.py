@@ -43,7 +43,7 @@ class Nodes:
 
     async def voters(self, *names):
         """Wait until these nodes, and no others, vote. A store in etcd has no voters to wait for."""
-        if self.running[names[0]][0].guests.store.copy.store == ETCD:
+        if self.running[names[0]][0].guests.store.replica_state.store == ETCD:
             return
 
         def agree():

@@ -15,9 +15,9 @@ import virtual_time
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import BrokenError, OutcomeUnknownError, WetwareError
-from wetware.kv import copy_directory, store_copy
+from wetware.kv import local_replica, replica_directory
 from wetware.kv.cluster_store import ClusterStore
-from wetware.kv.core.group import COPY_KEY
+from wetware.kv.core.group import REPLICA_META_KEY
 from wetware.kv.core.transaction import Lease, Transaction
 from wetware.raft.node import running
 from wetware.raft.node.store import MemoryLog
@@ -25,7 +25,7 @@ from wetware.raft.testing.linearizability import Operation
 from wetware.schema.store_capnp import Member
 from wetware.services.blobs.core.blob_cid import BlobCid
 
-SILENT = 3.0
+DEAD_AFTER_SECONDS = 3.0
 """Seconds without a heartbeat after which a node is declared dead."""
 
 
@@ -46,15 +46,15 @@ class Disk:
         self.saved, self.before, self.pins, self.store = None, [], {}, ""
         self.lineages, self.reasons, self.inherited = {}, {}, {}
 
-    # --- `CopyDirectory` interface
+    # --- `ReplicaDirectory` interface
     def identity(self):
         return None if self.saved is None else self.saved[0]
 
-    def begin(self, identity):
-        self.put_aside()
+    def create(self, identity):
+        self.move_to_backup()
         self.saved = identity, MemoryLog()
 
-    def put_aside(self, reason=""):
+    def move_to_backup(self, reason=""):
         if self.saved is not None:
             self.before.append(self.saved)
         path = f"store.before.{len(self.before)}"
@@ -63,7 +63,7 @@ class Disk:
         self.saved, self.lineages, self.inherited = None, {}, {}
         return path
 
-    def set_aside(self):
+    def set_aside_replicas(self):
         return self.reasons
 
     def history(self):
@@ -94,10 +94,10 @@ class Disk:
     def log(self):
         return self.saved[1]
 
-    def known(self):
+    def last_store_id(self):
         return self.store
 
-    def remember(self, store):
+    def save_store_id(self, store):
         self.store = store
 
 
@@ -123,7 +123,7 @@ class Blobs:
     def hold(self, cid, hold, limit):
         self.host.disk.pins[cid] = hold
 
-    def held(self):
+    def all_holds(self):
         return [(cid, [hold]) for cid, hold in self.host.disk.pins.items() if not isinstance(hold, str)]
 
     def release(self, cid, _chosen):
@@ -145,8 +145,8 @@ class Host:
         return self.store is not None
 
     def said(self):
-        copy = self.store.copy
-        return () if copy is None else (f"{COPY_KEY}={copy}",)
+        copy = self.store.replica_state
+        return () if copy is None else (f"{REPLICA_META_KEY}={copy}",)
 
     def records(self):
         return [
@@ -220,7 +220,7 @@ class Wire:
         loop, waiting = asyncio.get_running_loop(), self._under_way[to]
         held = self.one.frozen or self.other.frozen or not self.world.open(self.one, self.other)
         while waiting and not (self.over or held) and waiting[0][0] <= loop.time():
-            (self._theirs if to == "theirs" else self._mine).give(waiting.popleft()[1])
+            (self._theirs if to == "theirs" else self._mine).feed(waiting.popleft()[1])
         if waiting and not self.over and to not in self._timers:
             self._timers.add(to)
             at = loop.time() + 0.1 if held else waiting[0][0]  # TCP retransmits
@@ -291,7 +291,7 @@ class World:
                         and self.chance.random() < 0.8
                     ):
                         host.known[other.me] = now, other.said()
-                    elif other.me in host.known and now - host.known[other.me][0] > SILENT:
+                    elif other.me in host.known and now - host.known[other.me][0] > DEAD_AFTER_SECONDS:
                         del host.known[other.me]
                         host.cut(other.me)
                         other.cut(host.me)
@@ -435,11 +435,11 @@ class World:
 def simulated(monkeypatch, seed, count, main):
     """Run `main(world)` on a started cluster of `count` hosts, and return the world."""
     chance = random.Random(f"of the code {seed}")
-    monkeypatch.setattr(store_copy, "CopyDirectory", lambda disk: disk)
+    monkeypatch.setattr(local_replica, "ReplicaDirectory", lambda disk: disk)
     monkeypatch.setattr(running, "random", SimpleNamespace(SystemRandom=lambda: chance))
     monkeypatch.setattr(running, "os", SimpleNamespace(urandom=chance.randbytes))
     drawn = SimpleNamespace(token_hex=lambda size: chance.randbytes(size).hex(), randbits=chance.getrandbits)
-    monkeypatch.setattr(copy_directory, "secrets", drawn)
+    monkeypatch.setattr(replica_directory, "secrets", drawn)
     monkeypatch.setattr(asyncio, "to_thread", _at_once)
 
     async def run():

@@ -18,7 +18,7 @@ from wetware.client.core.supervision import Backoff, Finished, GaveUp, Start, St
 _BACKOFF = ("first", "most", "steady")
 
 
-class Player:
+class TranscriptPlayer:
     def __init__(self):
         self.now = 0.0
 
@@ -26,7 +26,7 @@ class Player:
         name, *words = line.split()
         out = getattr(self, "do_" + name)(*words)
         text = [self.told(instruction) for instruction in out]
-        if (at := self.core.wakes_at) is not None:
+        if (at := self.core.next_deadline) is not None:
             text.append(f"(wakes at {at:g})")
         return "; ".join(text) or "ok"
 
@@ -74,7 +74,7 @@ class Player:
 
 def replay(path):
     """Return the transcript with the output of the current code."""
-    player, out = Player(), []
+    player, out = TranscriptPlayer(), []
     for block in path.read_text().split("\n\n"):
         lines = block.strip("\n").split("\n")
         commands = lines[: lines.index("----")] if "----" in lines else lines

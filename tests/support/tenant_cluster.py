@@ -5,7 +5,7 @@ import contextlib
 from pathlib import Path
 from types import SimpleNamespace
 
-from cluster_of_nodes import CAP, PATIENT, Place, all_see_all
+from cluster_of_nodes import CAP, NO_FAILURE_DETECTION, Place, all_see_all
 
 from wetware import Node, RemoteNode, connect
 from wetware.cluster.core.policy import Policy
@@ -45,7 +45,7 @@ class TenantCluster:
         self.place = await self.stack.enter_async_context(Place(self.path))
         for node, key in zip(self.nodes, self.node_keys, strict=True):
             self.clusters.append(
-                await self.place.start(node, key=key, policy=self.policy(), settings=PATIENT)
+                await self.place.start(node, key=key, policy=self.policy(), settings=NO_FAILURE_DETECTION)
             )
         await all_see_all(self.clusters)
 

@@ -9,7 +9,14 @@ from collections import deque
 from dataclasses import dataclass, field
 from itertools import count
 
-from wetware.host.core.link_pairs import Answer, End, Join, Pairs, Part, Undo
+from wetware.host.core.link_pairs import (
+    CompleteRequest,
+    CreateLink,
+    KillLinkedProcess,
+    LinkCoordinator,
+    RemoveLink,
+    RemoveLocalHalf,
+)
 
 OTHER = {"O": "N", "N": "O"}
 """O decides, N follows."""
@@ -33,7 +40,7 @@ class Connection:
 
 
 @dataclass(eq=False)
-class Asked:
+class LinkRequest:
     """A request, with the times at which it was made, applied in the pair's order, and acknowledged."""
 
     pair: tuple
@@ -59,7 +66,7 @@ class TwoNodes:
         self.refusals = refusals
         self.clock = count(1)
         self.numbers = count(1)
-        self.core = Pairs()
+        self.core = LinkCoordinator()
         self.state = dict.fromkeys(("O1", "O2", "N1", "N2"), "live")
         self.fate = {}
         self.halves = {"O": {}, "N": {}}
@@ -134,7 +141,7 @@ class TwoNodes:
 
     # --- requests ---
     def ask(self, node, pair, *, linked):
-        asked = Asked(pair, linked, next(self.clock))
+        asked = LinkRequest(pair, linked, next(self.clock))
         self.asked.append(asked)
         c = self.connection(node)
 
@@ -147,7 +154,7 @@ class TwoNodes:
             if answer is None:
                 known(None)
             else:
-                self.do(self.core.ask(pair, asked, linked=linked))
+                self.do(self.core.request(pair, asked, linked=linked))
 
         if node == "O":
             self.call(c, "O", resolved, "process")
@@ -159,7 +166,7 @@ class TwoNodes:
 
     def _on_decide(self, c, _node, number, asked):
         asked.connection, asked.call = c, number
-        self.do(self.core.ask(asked.pair, asked, linked=asked.linked))
+        self.do(self.core.request(asked.pair, asked, linked=asked.linked))
 
     def give_up(self, asked):
         """Cancel a request."""
@@ -172,18 +179,18 @@ class TwoNodes:
         lost = set()
         for instruction in instructions:
             match instruction:
-                case Join(pair, asked):
+                case CreateLink(pair, asked):
                     self.later.append((self._join, pair, asked))
-                case Part(pair):
+                case RemoveLink(pair):
                     number, c = self.halves["O"][pair]
                     self.later.append((self._part, pair, number, c))
-                case Undo(pair):
+                case RemoveLocalHalf(pair):
                     self._undo("O", pair)
-                case End(pair):
+                case KillLinkedProcess(pair):
                     lost.add(pair)
                     self._undo("O", pair)
                     self.kill(pair[0])
-                case Answer(asked, error):
+                case CompleteRequest(asked, error):
                     if error is None:
                         asked.done = next(self.clock)
                     if error is None and asked.pair not in lost:
@@ -200,7 +207,7 @@ class TwoNodes:
 
     def _join(self, pair, asked):
         if self._refuses():
-            self.do(self.core.refused(pair, ValueError()))
+            self.do(self.core.on_step_refused(pair, ValueError()))
             return
         c = asked.connection or self.connection("O")
         if self.state[pair[0]] != "ended":
@@ -208,23 +215,23 @@ class TwoNodes:
 
         def goes_on(answer):
             if answer is None:
-                self.do(self.core.lost(pair, ConnectionError()))
+                self.do(self.core.on_connection_lost(pair, ConnectionError()))
             elif answer[0] is None:
-                self.do(self.core.refused(pair, ValueError()))
+                self.do(self.core.on_step_refused(pair, ValueError()))
             else:
                 stands = pair in self.halves["O"]
                 if stands:
                     self._keep("O", pair, answer[0], c)
-                self.do(self.core.done(pair, stands=stands))
+                self.do(self.core.on_step_done(pair, stands=stands))
 
         self.call(c, "O", goes_on, "link", pair)
 
     def _part(self, pair, number, c):
         def goes_on(answer):
             if answer is None:
-                self.do(self.core.lost(pair, ConnectionError()))
+                self.do(self.core.on_connection_lost(pair, ConnectionError()))
             else:
-                self.do(self.core.done(pair))
+                self.do(self.core.on_step_done(pair))
 
         self.call(c, "O", goes_on, "undo", pair, number)
 
@@ -273,7 +280,7 @@ class TwoNodes:
         for pair in [pair for pair in self.halves[node] if name in pair]:
             self._undo(node, pair)
             if node == "O":
-                self.core.over(pair)
+                self.core.on_half_removed(pair)
             self.kill(pair["ON".index(node)])
 
     def kill(self, name):
@@ -287,7 +294,7 @@ class TwoNodes:
         for pair in [pair for pair in self.halves[node] if name in pair]:
             self._undo(node, pair)
             if node == "O":
-                self.core.over(pair)
+                self.core.on_half_removed(pair)
         for c, number in self.watched[node].pop(name, ()):
             self.send(c, node, "ended", name, number)
 

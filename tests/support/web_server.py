@@ -21,7 +21,7 @@ from stream_server import stream_server
 
 
 @dataclass
-class Asked:
+class RecordedRequest:
     method: str
     target: str
     headers: dict
@@ -50,12 +50,12 @@ class WebServer:
         self.open += 1
         try:
             with contextlib.suppress(ConnectionError, h11.RemoteProtocolError):
-                await self._talk(reader, writer)
+                await self._serve_connection(reader, writer)
         finally:
             self.open -= 1
             writer.transport.abort()
 
-    async def _talk(self, reader, writer):
+    async def _serve_connection(self, reader, writer):
         connection = h11.Connection(h11.SERVER)
         while True:
             asked = None
@@ -65,7 +65,7 @@ class WebServer:
                     connection.receive_data(await reader.read(65536))
                 elif isinstance(event, h11.Request):
                     headers = {name.decode(): value.decode(errors="replace") for name, value in event.headers}
-                    asked = Asked(event.method.decode(), event.target.decode(), headers)
+                    asked = RecordedRequest(event.method.decode(), event.target.decode(), headers)
                     self.asked.append(asked)
                 elif isinstance(event, h11.Data):
                     asked.body += event.data

@@ -144,7 +144,7 @@ async def decide():
 
 async def test_approval_is_true_only_if_the_person_answers_yes(node):
     functions = node.functions
-    questions = FunctionQuestions(lambda: Store(node.guests.store.service.own("")))
+    questions = FunctionQuestions(lambda: Store(node.guests.store.service.internal_handle("")))
     await functions.start(APPROVALS, name="f")
     with contextlib.suppress(LocalError):  # raised if the question is already open
         await functions.answer("f/1", True)  # a program cannot approve in advance
@@ -213,7 +213,7 @@ async def test_function_that_cannot_be_saved_runs_once_and_can_be_cancelled_clea
 
     functions = node.functions
     with monkeypatch.context() as patch:
-        patch.setattr(Session, "offered", full)
+        patch.setattr(Session, "save_provisionally", full)
         await functions.start(CLEANUP, name="f")
         state = await _state(functions, "f", lambda state: state.stays)
         assert "the disk is nearly full" in state.stays[0]
@@ -263,7 +263,7 @@ async def pay():
 @pytest.mark.slow
 async def test_retried_function_asks_again_if_its_question_has_changed(node, monkeypatch):
     functions, amounts = node.functions, [99999, 150, 150]
-    records = Store(node.guests.store.service.own(""))
+    records = Store(node.guests.store.service.internal_handle(""))
     questions = FunctionQuestions(lambda: records)
 
     class Prices:
@@ -282,7 +282,9 @@ async def test_retried_function_asks_again_if_its_question_has_changed(node, mon
         await _state(functions, "f", lambda state: ("ada", text) in (state.asks or {}).values())
         return (await questions.list())[0].id
 
-    monkeypatch.setattr(Session, "offered", full)  # so that every attempt starts from the beginning
+    monkeypatch.setattr(
+        Session, "save_provisionally", full
+    )  # so that every attempt starts from the beginning
     await node.cap_store.set("cluster/shop", wetware.exported(Prices()))
     await functions.start(CHANGING, name="f", capabilities={"shop": "cluster/shop"})
     first = await asked("pay 150?")

@@ -13,14 +13,14 @@ from simulated_store import SimulatedStore
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.errors import BrokenError, LimitError, LocalError
 from wetware.kv.client import Store
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited
 from wetware.sandbox.result import Result
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import NodeAccess
-from wetware.work.core.functions import ENDED, idempotency_key_of
-from wetware.work.core.records import Place
+from wetware.work.core.functions import RESULT_PREFIX, idempotency_key_of
+from wetware.work.core.records import RecordKey
 from wetware.work.function_questions import FunctionQuestions
 from wetware.work.functions import Functions
 from wetware.work.node import function_runner, function_turn
@@ -92,7 +92,7 @@ class Session:
         return 1e9 + 5 * self.step
 
     def pay(self):
-        place = Place("work/ada/functions/", "function/", self.name)
+        place = RecordKey("work/ada/functions/", "function/", self.name)
         number = idempotency_key_of(place, self.turn, "shop", "pay", str(self.step).encode(), 0)
         self.cluster.calls[self.name, self.step] += 1
         assert self.cluster.done.setdefault(number, (self.name, self.step)) == (self.name, self.step)
@@ -100,7 +100,7 @@ class Session:
     async def import_built_ins(self, _names):
         pass
 
-    async def offered(self, _sessions, _account, _previous):
+    async def save_provisionally(self, _sessions, _account, _previous):
         await asyncio.sleep(self.cluster.chance.expovariate(20))
         if self.cluster.chance.random() < 0.2:
             raise LimitError("the disk is nearly full", limit="blob-space")
@@ -145,7 +145,7 @@ async def history(seed, monkeypatch):
         def runner(worker):
             return FunctionRunner(worker, lambda _account: SimpleNamespace(), sessions, room=4)
 
-        worker = Worker(OwnRecords(service), f"node {number}", [runner])
+        worker = Worker(InternalRecords(service), f"node {number}", [runner])
         worker._random = chance
         return asyncio.create_task(worker.run())
 
@@ -166,7 +166,7 @@ async def history(seed, monkeypatch):
     answered = {}
 
     async def answer():
-        questions = FunctionQuestions(lambda: Store(service.own("")))
+        questions = FunctionQuestions(lambda: Store(service.internal_handle("")))
         while True:
             await asyncio.sleep(chance.expovariate(1))
             with contextlib.suppress(BrokenError):
@@ -203,7 +203,7 @@ async def history(seed, monkeypatch):
     # A receiver that deduplicates by idempotency key sees each side effect exactly once.
     assert Counter(cluster.done.values()) == dict.fromkeys(cluster.calls, 1)
     assert cluster.calls.keys() == {(name, step) for name in names for step in range(1, WAITS + 2)}
-    written = Counter(key for key in engine.written if f"/{ENDED}" in key)
+    written = Counter(key for key in engine.written if f"/{RESULT_PREFIX}" in key)
     assert set(written.values()) == {1}, "a result was overwritten"
     assert not [key for key in engine.keyspace.page("\0work/", "", 1000)[0] if "/answer/" in key.key]
     return cluster.calls, sum("/early/" in key for key in engine.written)

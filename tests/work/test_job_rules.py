@@ -12,7 +12,7 @@ from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.errors import LimitError, LocalError
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited, Killed
 from wetware.sandbox.result import Result
@@ -20,7 +20,7 @@ from wetware.wasm.limits import Limits
 from wetware.work import jobs as jobs_module
 from wetware.work.access import NodeAccess
 from wetware.work.core.records import Job
-from wetware.work.core.timetable import Times
+from wetware.work.core.timetable import Timetable
 from wetware.work.core.waiting import RefusedError
 from wetware.work.jobs import Jobs
 from wetware.work.node import job_runner, task_runner, timer_runners, worker
@@ -51,7 +51,7 @@ class World:
     def __init__(self):
         self.store = SimulatedStore(random.Random(0), trouble=0)
         self.service = StoreService(lambda: self.store)
-        self.records = OwnRecords(self.service)
+        self.records = InternalRecords(self.service)
         self.tasks, self.running, self.full = [], 0, False
 
     def queue(self, name="q", account="ada"):
@@ -85,7 +85,7 @@ def simulate(scenario):
         world, loop = World(), asyncio.get_running_loop()
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(job_runner, "_run", world.run)
-            patch.setattr(job_runner, "_run_nothing", world.check_capacity)
+            patch.setattr(job_runner, "_run_empty_program", world.check_capacity)
             for module in (job_runner, timer_runners, task_runner, worker, jobs_module):
                 patch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
             try:
@@ -168,8 +168,8 @@ async def test_invalid_record_does_not_affect_other_jobs(world):
     await jobs.add({"slow": 5})
     world.node()
     await world.records.put("work/ada/q/job/bad", Job(priority=1.5).content())
-    await world.records.put("work/ada/q/every/zone", Times(cron="* * * * *", zone="No/Where").content())
-    await world.records.put("work/ada/q/every/" + "x" * 1000, Times(every=1.0).content())
+    await world.records.put("work/ada/q/every/zone", Timetable(cron="* * * * *", zone="No/Where").content())
+    await world.records.put("work/ada/q/every/" + "x" * 1000, Timetable(every=1.0).content())
     assert {done.key: done.ok async for done in jobs.results()} == {"slow": True, "bad": False}
     assert len(await jobs.waiting()) == 2
 

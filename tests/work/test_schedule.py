@@ -1,7 +1,7 @@
 """The scheduler's choice of tasks."""
 
-from wetware.work.core.records import JOB, Job, Place
-from wetware.work.core.schedule import Bounds, Schedule
+from wetware.work.core.records import JOB_PREFIX, Job, RecordKey
+from wetware.work.core.schedule import QueueLimits, Schedule
 
 
 def first(_count):
@@ -9,13 +9,13 @@ def first(_count):
 
 
 def job(key, queue="mail", account="ada"):
-    return Place(f"work/{account}/{queue}/", JOB, key)
+    return RecordKey(f"work/{account}/{queue}/", JOB_PREFIX, key)
 
 
 def schedule(*jobs, **bounds):
     made = Schedule()
     for version, place in enumerate(jobs, 1):
-        made.use(place.queue, Bounds(**bounds))
+        made.set_queue_limits(place.queue, QueueLimits(**bounds))
         made.put(place, Job(), version)
     return made
 
@@ -28,21 +28,21 @@ def test_only_due_and_unclaimed_tasks_of_known_queues_are_chosen():
     jobs = Schedule()
     jobs.put(job("no program"), Job(), 1)
     assert jobs.next(0, 9, first) == []
-    jobs.use(job("").queue, Bounds())
-    jobs.lives(7)
+    jobs.set_queue_limits(job("").queue, QueueLimits())
+    jobs.on_lease_granted(7)
     jobs.put(job("held"), Job(holder=7, begun=1), 2)
     jobs.put(job("later"), Job(due=50.0), 3)
     assert keys(jobs.next(0, 9, first)) == ["no program"]
-    assert jobs.wakes_at == 50.0
+    assert jobs.next_deadline == 50.0
     assert keys(jobs.next(50, 9, first)) == ["later"]
-    jobs.lost(7)
+    jobs.on_lease_expired(7)
     (choice,) = jobs.next(50, 9, first)
     assert (choice.place.key, choice.holder) == ("held", 7)
 
 
 def test_task_with_no_attempts_left_is_chosen_so_that_it_can_be_marked_failed():
     jobs = Schedule()
-    jobs.use(job("").queue, Bounds(tries=2))
+    jobs.set_queue_limits(job("").queue, QueueLimits(tries=2))
     jobs.put(job("a"), Job(begun=1), 1)
     jobs.put(job("b"), Job(begun=2), 2)
     assert [choice.last for choice in jobs.next(0, 9, first)] == [False, True]
@@ -57,8 +57,8 @@ def test_accounts_and_queues_are_served_round_robin():
 def test_choice_is_random_only_if_other_nodes_may_claim():
     jobs = [job(str(number)) for number in range(10)]
     alone, with_rival, exclusive = schedule(*jobs), schedule(*jobs), schedule(*jobs, at_once=1)
-    with_rival.lives(8)
-    exclusive.lives(8)
+    with_rival.on_lease_granted(8)
+    exclusive.on_lease_granted(8)
     chosen = [keys(each.next(0, 2, lambda count: count - 1)) for each in (alone, with_rival, exclusive)]
     assert chosen == [["0", "1"], ["9", "8"], ["0"]]
 
@@ -66,14 +66,14 @@ def test_choice_is_random_only_if_other_nodes_may_claim():
 def test_order_survives_a_restart():
     """A starting node loads the jobs in key order, and one of them has been rewritten since it was added."""
     jobs = Schedule()
-    jobs.use(job("").queue, Bounds())
+    jobs.set_queue_limits(job("").queue, QueueLimits())
     for key, created, due, version in (
         ("a", 7, 0.0, 7),
         ("b", 5, 2e-6, 5),
         ("c", 5, 1e-6, 5),
         ("d", 3, 0.0, 9),
     ):
-        jobs.created(job(key), created)
+        jobs.set_created_version(job(key), created)
         jobs.put(job(key), Job(due=due), version)
     assert keys(jobs.next(1, 9, first)) == ["d", "c", "b", "a"]
 
@@ -95,7 +95,7 @@ def test_account_with_spare_slots_starts_on_a_full_node():
 
 def test_a_raised_rate_applies_at_once():
     jobs = schedule(job("a"), rate=100.0)
-    jobs.turn(job("").queue, 3600.0, 1)
+    jobs.on_queue_claim(job("").queue, 3600.0, 1)
     assert jobs.next(0, 9, first) == []
     assert keys(jobs.next(0.02, 9, first)) == ["a"]
 
@@ -104,10 +104,10 @@ def test_task_is_not_chosen_again_until_it_is_released_or_changes():
     jobs = schedule(job("a"), job("b"))
     (choice,) = jobs.next(0, 1, first)
     assert keys(jobs.next(0, 9, first)) == ["b"]
-    jobs.give_back(choice)
+    jobs.undo_choice(choice)
     assert jobs.next(0, 9, first) == [choice]
     jobs.put(job("a"), Job(begun=1), 5)  # another node has claimed and lost it
-    jobs.give_back(choice)
+    jobs.undo_choice(choice)
     assert [choice.version for choice in jobs.next(0, 9, first)] == [5]
 
 
@@ -117,9 +117,9 @@ def test_removed_tasks_and_queues_are_not_chosen():
     jobs.remove(job("a"))
     jobs.remove(job("d"))
     jobs.remove(job("never there"))
-    jobs.use(job("", "other").queue, None)
+    jobs.set_queue_limits(job("", "other").queue, None)
     assert keys(jobs.next(9, 9, first)) == ["b"]
-    jobs.use(job("", "other").queue, Bounds())
+    jobs.set_queue_limits(job("", "other").queue, QueueLimits())
     assert keys(jobs.next(9, 9, first)) == ["c"]
 
 
@@ -132,22 +132,22 @@ def test_higher_priority_is_chosen_first():
 
 def test_concurrency_limit_holds_across_nodes():
     jobs = schedule(*(job(key) for key in "abcde"), at_once=3)
-    jobs.lives(7)
+    jobs.on_lease_granted(7)
     jobs.put(job("a"), Job(holder=7), 6)
-    jobs.turn(job("").queue, 0.0, 6)
+    jobs.on_queue_claim(job("").queue, 0.0, 6)
     chosen = jobs.next(0, 9, first)
     assert (keys(chosen), {choice.turn.version for choice in chosen}) == (["b", "c"], {6})
-    assert jobs.next(0, 9, first) == []  # until the watch delivers the `Turn` record
-    jobs.turn(job("").queue, 0.0, 8)  # another node was faster, and claimed d
+    assert jobs.next(0, 9, first) == []  # until the watch delivers the `QueueClaim` record
+    jobs.on_queue_claim(job("").queue, 0.0, 8)  # another node was faster, and claimed d
     for choice in chosen:
-        jobs.give_back(choice)
+        jobs.undo_choice(choice)
     jobs.put(job("d"), Job(holder=7), 8)
     (choice,) = jobs.next(0, 9, first)
     assert (choice.place.key, choice.turn.version) == ("b", 8)
-    jobs.turn(job("").queue, 0.0, 9)
+    jobs.on_queue_claim(job("").queue, 0.0, 9)
     jobs.put(job("b"), Job(holder=7), 9)
     assert jobs.next(0, 9, first) == []
-    jobs.lost(7)
+    jobs.on_lease_expired(7)
     assert len(jobs.next(0, 9, first)) == 3
 
 
@@ -158,9 +158,9 @@ def test_rate_limit_spaces_the_starts():
         chosen = jobs.next(now, 9, first)
         begun += [now] * len(chosen)
         if chosen:
-            jobs.turn(job("").queue, max(choice.turn.until for choice in chosen), len(begun))
+            jobs.on_queue_claim(job("").queue, max(choice.turn.until for choice in chosen), len(begun))
         else:
-            now = jobs.wakes_at
+            now = jobs.next_deadline
     assert len(set(begun)) == 10
     assert 104.3 < now < 104.6
 
@@ -169,13 +169,13 @@ def test_node_with_more_replicas_than_its_peers_delays_its_claims():
     """A node with one replica yields the others to a node that has none, but never claims any."""
     copies = schedule(*(job(str(number)) for number in range(4)), spread_delay=0.5)
     copies.me = 7
-    copies.lives(7)
-    copies.lives(8)
+    copies.on_lease_granted(7)
+    copies.on_lease_granted(8)
     (choice,) = copies.next(100, 9, first)
     copies.put(choice.place, Job(holder=7), 10)
-    assert (copies.next(100.5, 9, first), copies.wakes_at) == ([], 101)
+    assert (copies.next(100.5, 9, first), copies.next_deadline) == ([], 101)
     (choice,) = copies.next(101, 9, first)
     copies.put(choice.place, Job(holder=7), 11)
-    assert (copies.next(101, 9, first), copies.wakes_at) == ([], 101.5)
-    copies.lost(8)
+    assert (copies.next(101, 9, first), copies.next_deadline) == ([], 101.5)
+    copies.on_lease_expired(8)
     assert len(copies.next(101, 9, first)) == 2

@@ -13,12 +13,12 @@ from simulated_store import SimulatedStore
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.client.core.placement import Candidate
 from wetware.errors import BrokenError
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited, Killed
 from wetware.work.access import NodeAccess
 from wetware.work.node import replica_runner, worker
-from wetware.work.node.replica_runner import CopyRunner
+from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.node.worker import LEASE_SECONDS, Worker
 from wetware.work.services import Service
 
@@ -73,8 +73,8 @@ class Node:
 
     def start(self):
         service = StoreService(lambda: self.store)
-        kinds = [partial(CopyRunner, session=lambda _account: self, me=lambda: Candidate("node"))]
-        worker = Worker(OwnRecords(service), "node", kinds)
+        kinds = [partial(ReplicaRunner, session=lambda _account: self, me=lambda: Candidate("node"))]
+        worker = Worker(InternalRecords(service), "node", kinds)
         worker._random = self._chance
         self._working = asyncio.create_task(worker.run())
 
@@ -97,7 +97,7 @@ async def disturb(nodes, chance):
         case 1:  # partitioned: its leases expire unless it reconnects in time
             node.store.cut = True
             leases = list(node.store.leases)
-            node.store._tell()
+            node.store._notify_watchers()
             if (seconds := chance.uniform(1.0, 20.0)) > LEASE_SECONDS:
                 await asyncio.sleep(LEASE_SECONDS)
                 await node.store.end(leases)
@@ -115,7 +115,7 @@ async def history(seed, monkeypatch):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
     monkeypatch.setattr(replica_runner, "ProgramSource", lambda content: content)
     store = SimulatedStore(chance, trouble=0.01)
-    nodes = [Node(store.seen_by_one(), chance, log) for _ in range(NODES)]
+    nodes = [Node(store.node_view(), chance, log) for _ in range(NODES)]
     for node in nodes:
         node.start()
     account = StoreService(lambda: store)

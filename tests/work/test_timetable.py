@@ -5,7 +5,7 @@ import datetime as dt
 import pytest
 
 from wetware.errors import LocalError
-from wetware.work.core.timetable import Times, begin, standard_cron
+from wetware.work.core.timetable import Timetable, standard_cron, start_timetable
 
 
 def at(text):
@@ -16,41 +16,41 @@ def taken(times, until):
     """Return the jobs that a schedule adds if no run time is missed."""
     found = []
     while times.due <= at(until):
-        label, job, times = times.take(times.due)
+        label, job, times = times.fire(times.due)
         found.append((label, job.item))
     return found
 
 
 def test_each_scheduled_time_adds_one_job():
-    times = begin(Times(every=300.0, item="x"), at("2026-01-01T00:00:01Z"))
+    times = start_timetable(Timetable(every=300.0, item="x"), at("2026-01-01T00:00:01Z"))
     assert taken(times, "2026-01-01T00:11Z") == [("2026-01-01T00:05:01Z", "x"), ("2026-01-01T00:10:01Z", "x")]
-    times = begin(Times(cron="30 3 * * mon"), at("2026-01-01T00:00Z"))
+    times = start_timetable(Timetable(cron="30 3 * * mon"), at("2026-01-01T00:00Z"))
     assert [label for label, _ in taken(times, "2026-01-12T04:00Z")] == [
         "2026-01-05T03:30:00Z",
         "2026-01-12T03:30:00Z",
     ]
 
 
-@pytest.mark.parametrize("times", [Times(every=60.0), Times(cron="* * * * *")])
+@pytest.mark.parametrize("times", [Timetable(every=60.0), Timetable(cron="* * * * *")])
 def test_only_the_last_missed_scheduled_time_adds_a_job(times):
-    times = begin(times, at("2026-01-01T00:00Z"))
-    label, _, times = times.take(at("2026-03-01T12:00:30Z"))
+    times = start_timetable(times, at("2026-01-01T00:00Z"))
+    label, _, times = times.fire(at("2026-03-01T12:00:30Z"))
     assert (label, times.due) == ("2026-03-01T12:00:00Z", at("2026-03-01T12:01Z"))
 
 
 @pytest.mark.parametrize("line", ["30 2 * * *", "0 30 2 * * *"])
 def test_cron_fires_once_across_daylight_saving_changes(line):
     """In Berlin, 2026-03-29 has no 2:30, and 2026-10-25 has it twice."""
-    times = Times(cron=line, zone="Europe/Berlin")
-    spring = taken(begin(times, at("2026-03-28T00:00Z")), "2026-03-30T12:00Z")
+    times = Timetable(cron=line, zone="Europe/Berlin")
+    spring = taken(start_timetable(times, at("2026-03-28T00:00Z")), "2026-03-30T12:00Z")
     assert [label for label, _ in spring] == [
         "2026-03-28T01:30:00Z",
         "2026-03-29T01:00:00Z",
         "2026-03-30T00:30:00Z",
     ]
-    autumn = taken(begin(times, at("2026-10-24T12:00Z")), "2026-10-26T12:00Z")
+    autumn = taken(start_timetable(times, at("2026-10-24T12:00Z")), "2026-10-26T12:00Z")
     assert len(autumn) == 2
-    in_the_repeated_hour = begin(times, at("2026-10-25T01:10Z"))
+    in_the_repeated_hour = start_timetable(times, at("2026-10-25T01:10Z"))
     assert in_the_repeated_hour.due == at("2026-10-26T01:30Z")
 
 
@@ -62,14 +62,14 @@ def test_aliases_and_weekend_ranges_become_standard_cron_expressions():
 @pytest.mark.parametrize(
     ("times", "why"),
     [
-        (Times(), "every="),
-        (Times(every=5.0, cron="* * * * *"), "every="),
-        (Times(every=0.1), "a second"),
-        (Times(cron="daily"), "invalid cron expression"),
-        (Times(cron="0 0 * * *", zone="Mars/Olympus"), "time zone"),
-        (Times(cron="0 0 31 2 *"), "invalid cron expression"),
+        (Timetable(), "every="),
+        (Timetable(every=5.0, cron="* * * * *"), "every="),
+        (Timetable(every=0.1), "a second"),
+        (Timetable(cron="daily"), "invalid cron expression"),
+        (Timetable(cron="0 0 * * *", zone="Mars/Olympus"), "time zone"),
+        (Timetable(cron="0 0 31 2 *"), "invalid cron expression"),
     ],
 )
 def test_invalid_schedule_is_rejected(times, why):
     with pytest.raises(LocalError, match=why):
-        begin(times, 0.0)
+        start_timetable(times, 0.0)

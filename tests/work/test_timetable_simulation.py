@@ -14,11 +14,11 @@ import virtual_time
 from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.work import jobs as jobs_module
 from wetware.work.access import NodeAccess
-from wetware.work.core.records import JOB
+from wetware.work.core.records import JOB_PREFIX
 from wetware.work.jobs import Jobs
 from wetware.work.node import clock_watch, timer_runners, worker
 from wetware.work.node.timer_runners import ScheduleRunner
@@ -36,7 +36,7 @@ async def history(seed, monkeypatch):
     """Return the run times for which each schedule added a job, in write order."""
     chance, loop = random.Random(seed), asyncio.get_running_loop()
     store = SimulatedStore(chance, trouble=0.05)
-    ways = [store.seen_by_one() for _ in range(NODES)]
+    ways = [store.node_view() for _ in range(NODES)]
     began = loop.time()
     clock = SimpleNamespace(time=lambda: START + loop.time() - began + ahead.get())
     for module in (timer_runners, worker, jobs_module):
@@ -44,7 +44,9 @@ async def history(seed, monkeypatch):
 
     async def node(number):
         ahead.set(chance.uniform(-3, 3))
-        working = Worker(OwnRecords(StoreService(lambda: ways[number])), f"node {number}", [ScheduleRunner])
+        working = Worker(
+            InternalRecords(StoreService(lambda: ways[number])), f"node {number}", [ScheduleRunner]
+        )
         working._random = chance
         await working.run()
 
@@ -76,7 +78,7 @@ async def history(seed, monkeypatch):
     last = asyncio.create_task(node(0))
     await asyncio.sleep(CALM)
     await stop(last)
-    added = [key.partition(f"/{JOB}")[2].split() for key in store.written if f"/{JOB}" in key]
+    added = [key.partition(f"/{JOB_PREFIX}")[2].split() for key in store.written if f"/{JOB_PREFIX}" in key]
     return {
         name: [dt.datetime.fromisoformat(at).timestamp() for each, at in added if each == name]
         for name in PERIODS
@@ -111,12 +113,12 @@ def test_clock_jump_of_a_year_pauses_schedules(monkeypatch, caplog):
         service = StoreService(lambda: store)
         service.home = "ada/1"
         await Jobs(NodeAccess(service, None), "q").schedule("beat", every=20)
-        node = asyncio.create_task(Worker(OwnRecords(service), "node", [ScheduleRunner]).run())
+        node = asyncio.create_task(Worker(InternalRecords(service), "node", [ScheduleRunner]).run())
         for wrong[0] in (0.0, 365 * 86400.0, 0.0):
             await asyncio.sleep(45)
         node.cancel()
         await asyncio.wait([node])
-        added = [key.split()[-1] for key in store.written if f"/{JOB}" in key]
+        added = [key.split()[-1] for key in store.written if f"/{JOB_PREFIX}" in key]
         return [dt.datetime.fromisoformat(at).timestamp() - START for at in added]
 
     assert virtual_time.run(times()) == [20, 40, 80, 100, 120]

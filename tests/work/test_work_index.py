@@ -10,11 +10,11 @@ import pytest
 from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit
-from wetware.work.core.functions import Ended, Function
-from wetware.work.core.records import Job, Runs, Use
-from wetware.work.core.replicas import Copy, Service, Version
-from wetware.work.core.timetable import Times
-from wetware.work.core.waiting import Waiting
+from wetware.work.core.functions import Function, FunctionOutcome
+from wetware.work.core.records import AttemptHistory, Job, QueueConfig
+from wetware.work.core.replicas import Replica, Service, Version
+from wetware.work.core.timetable import Timetable
+from wetware.work.core.waiting import WaitingReason
 from wetware.work.monitor.index import Counters, WorkIndex
 from wetware.work.monitor.problems import find_problems
 from wetware.work.monitor.reports import PAGE_SIZE, Query, listing, overview, work_metrics
@@ -53,7 +53,7 @@ def records():
 
 @pytest.mark.parametrize("order", [1, -1], ids=["write first", "delete first"])
 def test_job_is_counted_once_through_failure_and_retry(records, order):
-    records.put("q/use", Use("1"))
+    records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job(holder=7, begun=1))
     for change in [("q/done/a", FAILED), ("q/job/a", None)][::order]:
         records.put(*change)
@@ -91,9 +91,9 @@ def test_age_of_a_delayed_job_starts_when_it_is_due(records):
 
 
 def test_refusal_is_a_problem_only_if_no_other_node_runs_the_queue(records):
-    records.put("q/use", Use("1"))
+    records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job())
-    records.put("q/waiting/boris/1", Waiting("job/", "boris", "too much memory", NOW - 60))
+    records.put("q/waiting/boris/1", WaitingReason("job/", "boris", "too much memory", NOW - 60))
     assert records.problems()["blocked"][2:5] == (
         "node boris: too much memory",
         ("job", "ada", "q", "a"),
@@ -104,7 +104,7 @@ def test_refusal_is_a_problem_only_if_no_other_node_runs_the_queue(records):
 
 
 def test_queue_that_stalls_without_a_reason_is_reported(records):
-    records.put("q/use", Use("1"))
+    records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job())
     assert (list(records.problems(NOW + 800)), list(records.problems(NOW + 1000))) == ([], ["blocked"])
 
@@ -112,20 +112,20 @@ def test_queue_that_stalls_without_a_reason_is_reported(records):
 def test_crash_loop_is_still_reported_while_the_replica_is_briefly_ready(records):
     records.put("api/service", Service())
     for exits in range(3):
-        records.put("api/copy/0", Copy(holder=7, ends=exits))
+        records.put("api/copy/0", Replica(holder=7, ends=exits))
         records.put(
-            "api/copy/0", Copy(ends=exits + 1, why="exited with code 1", said="no database\n", due=NOW)
+            "api/copy/0", Replica(ends=exits + 1, why="exited with code 1", said="no database\n", due=NOW)
         )
     assert records.metric("replica_restarts_total") == 3
     assert records.problems()["crash_loop"].detail.endswith("exited with code 1: no database")
-    records.put("api/copy/0", Copy(holder=7, ready=True, ends=3, why="exited with code 1"))
+    records.put("api/copy/0", Replica(holder=7, ready=True, ends=3, why="exited with code 1"))
     assert (list(records.problems(NOW + 5)), list(records.problems(NOW + 200))) == (["crash_loop"], [])
 
 
 def test_replica_on_a_lost_node_is_not_ready(records):
     records.put("api/service", Service())
     records.put("api/version/1", Version(where=["gpu=yes"]))
-    records.put("api/copy/0", Copy(holder=7, ready=True))
+    records.put("api/copy/0", Replica(holder=7, ready=True))
     assert (records.metric("replicas_ready"), records.problems()) == (1, {})
     records.index.apply("holder/7", None, 9, NOW)
     assert (records.metric("replicas_ready"), records.metric("replicas_desired")) == (0, 1)
@@ -150,17 +150,17 @@ def test_approval_is_open_until_it_has_an_answer(records):
     assert records.problems()["approval"].title == "1 approval request for bob"
     records.put("functions/answer/f/1", b"true")
     assert not records.problems()
-    records.put("functions/ended/f", Ended(FAILED, NOW))
+    records.put("functions/ended/f", FunctionOutcome(FAILED, NOW))
     records.put("functions/function/f", None)
     assert list(records.problems()) == ["failed_functions"]
 
 
-@pytest.mark.parametrize("schedule", [Times(every=60, due=NOW), Times(cron="* * * * *", due=NOW)])
+@pytest.mark.parametrize("schedule", [Timetable(every=60, due=NOW), Timetable(cron="* * * * *", due=NOW)])
 def test_schedule_counts_its_missed_runs(records, schedule):
     records.put("q/every/s", schedule)
     assert "overdue_schedule" in records.problems(NOW + 100)
     for now, missed in ((NOW + 1, 0), (NOW + 200, 2)):
-        stamp, job, schedule = schedule.take(now)
+        stamp, job, schedule = schedule.fire(now)
         records.put("q/every/s", schedule)
         records.put(f"q/job/s {stamp}", job)
         assert records.metric("schedule_runs_missed_total") == missed
@@ -183,7 +183,13 @@ def test_jobs_are_filtered_and_paged_newest_first(records):
 
 
 def test_removing_all_records_frees_the_account(records):
-    keys = {"q/use": Use("1"), "q/done/a": DONE, "q/runs/a": Runs(), "s/service": Service(), "q/turn": b""}
+    keys = {
+        "q/use": QueueConfig("1"),
+        "q/done/a": DONE,
+        "q/runs/a": AttemptHistory(),
+        "s/service": Service(),
+        "q/turn": b"",
+    }
     for value in (keys, dict.fromkeys(keys)):
         for key, record in value.items():
             records.put(key, record)

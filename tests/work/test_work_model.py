@@ -20,14 +20,14 @@ from virtual_time import VirtualTimeLoop
 import wetware.capnp.rpc.vat  # noqa: F401 - it turns servers into capabilities
 from wetware.client.core.placement import Candidate
 from wetware.errors import LimitError, LocalError
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited, Killed
 from wetware.sandbox.result import Result
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work import functions as functions_module
 from wetware.work import jobs as jobs_module
-from wetware.work.access import NodeAccess, named
+from wetware.work.access import NodeAccess, list_queues_and_services
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
 from wetware.work.node import (
@@ -39,7 +39,7 @@ from wetware.work.node import (
     timer_runners,
     worker,
 )
-from wetware.work.node.secret_store import KeptSecrets
+from wetware.work.node.secret_store import SecretStore
 from wetware.work.secrets import Secrets
 from wetware.work.services import Service, services
 
@@ -81,7 +81,7 @@ class Session:
     async def import_built_ins(self, _names):
         pass
 
-    async def offered(self, *_arguments):
+    async def save_provisionally(self, *_arguments):
         return BlobCid.of(b"state")
 
     async def run(self, source, *, values, timeout):  # noqa: ASYNC109 - the signature of `Interpreter.run`
@@ -162,11 +162,11 @@ class Work(RuleBasedStateMachine):
         self.patch.setattr(replica_runner, "ProgramSource", lambda content: content)
         self.patch.setattr(function_turn, "Session", Session)
         self.patch.setattr(function_turn, "AccountNode", lambda *_: None)
-        self.patch.setattr(KeptSecrets, "_blobs_of", lambda *_: blobs)
+        self.patch.setattr(SecretStore, "_blobs_of", lambda *_: blobs)
         node = SimpleNamespace(spawn=spawn)
         kinds = [
             partial(job_runner.JobRunner, session=lambda _: node),
-            partial(replica_runner.CopyRunner, session=lambda _: node, me=lambda: Candidate("node")),
+            partial(replica_runner.ReplicaRunner, session=lambda _: node, me=lambda: Candidate("node")),
             partial(
                 function_runner.FunctionRunner,
                 session=lambda _: node,
@@ -174,7 +174,7 @@ class Work(RuleBasedStateMachine):
             ),
             timer_runners.ScheduleRunner,
         ]
-        self.worker = asyncio.create_task(worker.Worker(OwnRecords(service), "node", kinds).run())
+        self.worker = asyncio.create_task(worker.Worker(InternalRecords(service), "node", kinds).run())
         service.home = "bob/1"
         bob = NodeAccess(service, None)
         self.bobs_queue = Jobs(bob, "q")
@@ -183,8 +183,8 @@ class Work(RuleBasedStateMachine):
         service.home = "ada/1"
         self.access = NodeAccess(service, None)
         self.queue, self.durable = Jobs(self.access, "q"), Functions(self.access)
-        self.secret_store = KeptSecrets(service, None, nothing)
-        self.vault = Secrets.at(self.secret_store.of("ada"))
+        self.secret_store = SecretStore(service, None, nothing)
+        self.vault = Secrets.at(self.secret_store.for_account("ada"))
         await self.queue.use("1")
 
     def teardown(self):
@@ -335,7 +335,7 @@ class Work(RuleBasedStateMachine):
         assert {key: each.item for key, each in (await self.queue.schedules()).items()} == self.schedules
         ready = {each.name: each.ready for each in await services(self.access)}
         assert ready == {name: count for name, (_, count) in self.services.items()}
-        assert set((await self.access.work(named))[0]) <= {"q", "functions"}
+        assert set((await self.access.work(list_queues_and_services))[0]) <= {"q", "functions"}
         functions = {}
         async for each in self.durable.states():
             done = await self.durable.result(each.name)

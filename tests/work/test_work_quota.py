@@ -10,31 +10,33 @@ from wetware.cluster.core.policy import Policy
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.errors import LimitError
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import DONE, JOB, Place
+from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, RecordKey
 
-JOB_A, JOB_B, DONE_A = (Place("work/ada/q/", *each) for each in ((JOB, "a"), (JOB, "b"), (DONE, "a")))
+JOB_A, JOB_B, DONE_A = (
+    RecordKey("work/ada/q/", *each) for each in ((JOB_PREFIX, "a"), (JOB_PREFIX, "b"), (DONE_PREFIX, "a"))
+)
 
 
 def test_write_over_the_quota_is_rejected_unless_it_frees_space():
     quota = WorkQuota({"ada": 100}.get)
-    quota.take(JOB_A, b"x" * 60)
+    quota.record_change(JOB_A, b"x" * 60)
     with pytest.raises(LimitError, match="quota of 100 bytes: it would use 152"):
         quota.admit("ada", {str(JOB_B): b"x" * 60})
     quota.admit("ada", {str(JOB_B): b"x" * 60}, [str(JOB_A)])
     quota.admit("bob", {"work/bob/q/job/a": b"x" * 600})
-    quota.take(JOB_A, b"x" * 200)
+    quota.record_change(JOB_A, b"x" * 200)
     quota.admit("ada", {str(JOB_A): b"x" * 150})  # over the quota, but smaller than before
-    quota.take(JOB_A, None)
+    quota.record_change(JOB_A, None)
     quota.admit("ada", {str(JOB_B): b"x" * 84})
 
 
 def test_results_that_fill_the_quota_stop_further_jobs():
     quota = WorkQuota({"ada": 100}.get)
-    quota.take(JOB_A, b"x" * 200)
+    quota.record_change(JOB_A, b"x" * 200)
     assert quota.exceeded("ada") is None
-    quota.take(DONE_A, b"x" * 200)
+    quota.record_change(DONE_A, b"x" * 200)
     assert str(quota.exceeded("ada")).startswith("reached its results limit of 100 B")
-    quota.take(DONE_A, None)
+    quota.record_change(DONE_A, None)
     assert quota.exceeded("ada") is None
 
 

@@ -6,8 +6,16 @@ import pytest
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.work.core.functions import RUNTIME, Function, Report
-from wetware.work.core.records import JOB, PROGRAM, USE, Job, Place, Use, needs_newer_node
+from wetware.work.core.functions import RUNTIME_VERSION, Function, Report
+from wetware.work.core.records import (
+    JOB_PREFIX,
+    PROGRAM_KEY,
+    QUEUE_CONFIG_KEY,
+    Job,
+    QueueConfig,
+    RecordKey,
+    needs_newer_node,
+)
 
 STORED_USE = {"form": 1, "source": "item", "suffix": "", "spec": {"limits": {"memory": 9}}, "tries": 2}
 STORED_JOB = {"form": 1, "item": ["a", 1], "begun": 1, "holder": 7, "due": 0.0}
@@ -15,17 +23,23 @@ STORED_JOB = {"form": 1, "item": ["a", 1], "begun": 1, "holder": 7, "due": 0.0}
 
 
 def test_records_of_the_first_version_are_readable():
-    assert Use.read(plain_data.encode(STORED_USE)) == Use("item", spec={"limits": {"memory": 9}}, tries=2)
+    assert QueueConfig.read(plain_data.encode(STORED_USE)) == QueueConfig(
+        "item", spec={"limits": {"memory": 9}}, tries=2
+    )
     assert Job.read(plain_data.encode(STORED_JOB)) == Job(item=["a", 1], begun=1, holder=7)
 
 
 def test_plain_records_use_only_fields_of_the_first_version():
     assert plain_data.decode(Job(item=3, begun=1, holder=7).content()).keys() <= STORED_JOB.keys()
-    assert plain_data.decode(Use("item", tries=2).content()).keys() <= STORED_USE.keys()
-    assert (Use("item").kind, Use("item", at_once=3).kind, Use("item", rate=0.5).kind) == (
-        USE,
-        PROGRAM,
-        PROGRAM,
+    assert plain_data.decode(QueueConfig("item", tries=2).content()).keys() <= STORED_USE.keys()
+    assert (
+        QueueConfig("item").kind,
+        QueueConfig("item", at_once=3).kind,
+        QueueConfig("item", rate=0.5).kind,
+    ) == (
+        QUEUE_CONFIG_KEY,
+        PROGRAM_KEY,
+        PROGRAM_KEY,
     )
 
 
@@ -33,17 +47,17 @@ def test_arguments_unknown_to_older_nodes_mark_the_record():
     assert not needs_newer_node({"network": True, "dirs": {}, "capabilities": {}})
     assert needs_newer_node({"secrets": {}})
     assert needs_newer_node({"capabilities": {}}, "capabilities")
-    assert Use("item", named=True).kind == PROGRAM
+    assert QueueConfig("item", named=True).kind == PROGRAM_KEY
 
 
 def test_record_keys_are_parsed_into_queue_kind_and_name():
-    place = Place("work/ada/mail/", JOB, "a/b")
-    assert Place.of("work/ada/mail/job/a/b") == place
+    place = RecordKey("work/ada/mail/", JOB_PREFIX, "a/b")
+    assert RecordKey.parse("work/ada/mail/job/a/b") == place
     assert (str(place), place.account) == ("work/ada/mail/job/a/b", "ada")
-    assert Place.of("work/ada/mail/use") == Place("work/ada/mail/", USE)
-    assert Place.of("work/ada/mail/later/a") == Place("work/ada/mail/", "later/", "a")
+    assert RecordKey.parse("work/ada/mail/use") == RecordKey("work/ada/mail/", QUEUE_CONFIG_KEY)
+    assert RecordKey.parse("work/ada/mail/later/a") == RecordKey("work/ada/mail/", "later/", "a")
     for other in ("work/ada", "work/ada/mail", "holder/7", "works/ada/mail/job/a"):
-        assert Place.of(other) is None
+        assert RecordKey.parse(other) is None
 
 
 @pytest.mark.parametrize("fields", [{"form": 2}, {"form": 1, "new": 3}, {"form": 1, "begun": "x"}, 7])
@@ -56,7 +70,13 @@ def test_damaged_or_newer_record_raises(fields):
 def test_format_4_can_list_a_marked_function_but_never_starts_it(holder):
     visible = {"turn": 1, "asks": {"1": ["ada", "pay?", 5.0]}, "lines": ["line 2"], "started": 4.0}
     function = Function(
-        holder=holder, due=9.0, stays=["a call"], runtime=RUNTIME, unique=True, approvals=["1"], **visible
+        holder=holder,
+        due=9.0,
+        stays=["a call"],
+        runtime=RUNTIME_VERSION,
+        unique=True,
+        approvals=["1"],
+        **visible,
     )
     stored = plain_data.decode(function.content())
     assert stored.keys() == {"form", "holder", "due", "stays", *visible}
@@ -66,7 +86,7 @@ def test_format_4_can_list_a_marked_function_but_never_starts_it(holder):
 
 def test_only_modified_questions_to_people_are_reported_as_changed():
     asks = {"1": ("ada", "pay 1?"), "2": ("ada", "pay 2?"), "3": ("", "at 9:00"), "4": ("", "ok?")}
-    function = Function(runtime=RUNTIME).with_report(Report(asks), 0.0)
+    function = Function(runtime=RUNTIME_VERSION).with_report(Report(asks), 0.0)
     for record in (function, function.with_report(Report(), 0.0), function.suspended(Report(), 0.0, 0)):
         repeated = {
             **asks,

@@ -13,12 +13,12 @@ from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.errors import BrokenError, LimitError
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited
 from wetware.sandbox.result import Result
 from wetware.work.access import NodeAccess
-from wetware.work.core.records import DONE
+from wetware.work.core.records import DONE_PREFIX
 from wetware.work.jobs import Jobs
 from wetware.work.node import job_runner, worker
 from wetware.work.node.job_runner import JobRunner
@@ -48,13 +48,13 @@ async def history(seed, monkeypatch):
             raise LimitError("no room", limit="processes")
 
     monkeypatch.setattr(job_runner, "_run", do)
-    monkeypatch.setattr(job_runner, "_run_nothing", rehearse)
+    monkeypatch.setattr(job_runner, "_run_empty_program", rehearse)
     for module in (job_runner, worker):
         monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: 1e9 + loop.time()))
 
     def node(number):
         kinds = [partial(JobRunner, session=lambda _account: None, room=4)]
-        worker = Worker(OwnRecords(service), f"node {number}", kinds)
+        worker = Worker(InternalRecords(service), f"node {number}", kinds)
         worker._random = chance
         return asyncio.create_task(worker.run())
 
@@ -93,7 +93,7 @@ async def history(seed, monkeypatch):
     await asyncio.wait([trouble, *nodes])
     assert found.keys() == set(keys)
     assert {done.value for done in found.values() if done.ok} <= set(keys)
-    written = Counter(key for key in engine.written if f"/{DONE}" in key)
+    written = Counter(key for key in engine.written if f"/{DONE_PREFIX}" in key)
     assert set(written.values()) == {1}, "a result was overwritten"
     return runs, found
 

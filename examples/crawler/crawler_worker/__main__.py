@@ -10,11 +10,11 @@ import sys
 from dataclasses import dataclass
 from typing import Any, Final
 
-from colleagues import Colleagues
-from crawling import Crawling, Manners
+from crawling import Crawling, PolitenessPolicy
 from fetching import Fetcher
 from frontier import Frontier, Limits, Report
 from links import canonical
+from peer_workers import PeerWorkers
 from results import Results
 from worker_capnp import Peer, Worker
 
@@ -26,7 +26,7 @@ from wetware.schema.http_capnp import Requester
 DATABASE: Final = "/results/crawl.sqlite"
 OPTIONS: Final = Options(tick=0.2, election_tick=8, heartbeat_tick=3)
 """A crawl can tolerate a two-second election, and slow ticks leave more CPU time for crawling."""
-_WRITES: Final = 30.0
+_WRITE_INTERVAL_SECONDS: Final = 30.0
 """Seconds between writes to the database."""
 
 
@@ -39,7 +39,7 @@ class Job:
         workers: the number of workers.
         place: the name of its node.
         starts: the start URLs.
-        domain, delay, tries: see `Manners`.
+        domain, delay, tries: see `PolitenessPolicy`.
         depth, pages: see `Limits`.
         seconds, size: see `Fetcher`.
     """
@@ -57,7 +57,7 @@ class Job:
     size: int = 256 << 10
 
 
-class Agreement:
+class FrontierMachine:
     """Adapts the frontier to the state machine interface of the workers' Raft group."""
 
     def __init__(self, frontier: Frontier) -> None:
@@ -81,16 +81,16 @@ class Agreement:
         self.frontier.restore(data)
 
 
-class Office(Worker.Server):
+class WorkerServer(Worker.Server):
     """The capability that this worker provides."""
 
-    def __init__(self, node: RaftNode, frontier: Frontier, colleagues: Colleagues) -> None:
+    def __init__(self, node: RaftNode, frontier: Frontier, colleagues: PeerWorkers) -> None:
         self.node = node
         self.frontier = frontier
         self.colleagues = colleagues
 
     async def peer(self, *, number: int, context: Any) -> Any:
-        return {"peer": Desk(self, number)}
+        return {"peer": PeerServer(self, number)}
 
     async def meet(self, *, number: int, peer: Peer, context: Any) -> None:
         self.colleagues.meet(number, peer)
@@ -103,10 +103,10 @@ class Office(Worker.Server):
         return {"known": len(self.frontier.pages), "left": self.frontier.left, "workers": workers}
 
 
-class Desk(Peer.Server):
+class PeerServer(Peer.Server):
     """The capability given to one other worker."""
 
-    def __init__(self, office: Office, number: int) -> None:
+    def __init__(self, office: WorkerServer, number: int) -> None:
         self.office = office
         self.number = number
 
@@ -123,8 +123,8 @@ class Desk(Peer.Server):
 async def main(job: Job) -> None:
     starts = [canonical(url) for url in job.starts]
     frontier = Frontier([url for url in starts if url], Limits(job.depth, job.pages), job.workers)
-    agreement = Agreement(frontier)
-    colleagues = Colleagues(job.number, frontier)
+    agreement = FrontierMachine(frontier)
+    colleagues = PeerWorkers(job.number, frontier)
     founders = range(1, job.workers + 1)
     node = RaftNode(job.number, colleagues.raft, machine=agreement, founders=founders, options=OPTIONS)
     async with connect() as host, node:
@@ -136,11 +136,11 @@ async def main(job: Job) -> None:
             colleagues.entrust if job.workers > 2 else None,  # with two workers, the survivor has no quorum
             lambda: node.status().leader == job.number,
             Fetcher(host.capability("http", Requester), job.seconds, job.size),
-            Manners(job.domain, job.delay, job.tries),
+            PolitenessPolicy(job.domain, job.delay, job.tries),
         )
         agreement.changed = crawling.wake
         colleagues.lost = crawling.lose
-        await host.provide(Office(node, frontier, colleagues))
+        await host.provide(WorkerServer(node, frontier, colleagues))
         await colleagues.wait_for_all()
         results = Results(DATABASE)
         writing = asyncio.create_task(write(results, frontier))
@@ -148,14 +148,14 @@ async def main(job: Job) -> None:
         writing.cancel()
         results.write(frontier)
         results.close()
-        await colleagues.part()
+        await colleagues.announce_completion()
         await asyncio.sleep(0.1)  # let the last responses be sent
 
 
 async def write(results: Results, frontier: Frontier) -> None:
     """Write new results periodically."""
     while True:
-        await asyncio.sleep(_WRITES)
+        await asyncio.sleep(_WRITE_INTERVAL_SECONDS)
         results.write(frontier)
 
 

@@ -3,7 +3,7 @@
 Invariants:
 
 1. A host gets one request at a time, with its crawl delay between requests.
-2. At most `AT_ONCE` pages are in flight or known only to this worker. If it dies, only those are fetched
+2. At most `CONCURRENCY` pages are in flight or known only to this worker. If it dies, only those are fetched
    twice.
 3. A Raft commit costs every worker more than a page does, so results are batched: the longer the shortest
    queue of any worker, the later a report is sent. Meanwhile, results that occupy slots are backed up with
@@ -20,38 +20,38 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urljoin
 
-from fetching import Answer, Fetcher, Rules
+from fetching import Fetcher, Response, Rules
 from frontier import FORBIDDEN, Frontier, Report, Result
 from links import host_of, links_of, resolve
 
 from wetware.errors import BrokenError, WetwareError
 
-__all__ = ["AT_ONCE", "Crawling", "Manners"]
+__all__ = ["CONCURRENCY", "Crawling", "PolitenessPolicy"]
 
-AT_ONCE: Final = 12
-_ALONE: Final = 3
+CONCURRENCY: Final = 12
+_MAX_RESULTS_WITHOUT_BACKUP: Final = 3
 """The number of results that may occupy slots before they are backed up."""
-VISIT: Final = 16
+PAGES_PER_VISIT: Final = 16
 """The number of pages fetched from a host, over one connection, before other hosts get a turn."""
-_BUSY: Final = 48
+_MAX_ACTIVE_HOSTS: Final = 48
 """A worker with this many hosts that have pending pages claims no more."""
-_SOONEST: Final = 0.02
-_LATEST: Final = 0.15
+_MIN_REPORT_INTERVAL_SECONDS: Final = 0.02
+_MAX_REPORT_INTERVAL_SECONDS: Final = 0.15
 """The minimum and maximum seconds between reports with results."""
-_RATE: Final = 4000
+_PAGES_PER_DELAY_SECOND: Final = 4000
 """Pending pages per second of report delay. This exceeds the fetch rate, as many are already fetched."""
 TICK: Final = 2.0
 """Seconds between heartbeats."""
-_AGAIN: Final = 0.1
+_REPORT_RETRY_SECONDS: Final = 0.1
 """Seconds before a report is retried."""
 _COMMIT_TIMEOUT_SECONDS: Final = 120.0
 """A worker gives up if it cannot commit a report for this long."""
-_PAUSE: Final = 0.5
+_PAGE_RETRY_SECONDS: Final = 0.5
 """Seconds before the first retry of a page. The delay grows by this much with each further retry."""
 
 
 @dataclass(frozen=True, slots=True)
-class Manners:
+class PolitenessPolicy:
     """A worker's politeness policy.
 
     Attributes:
@@ -94,7 +94,7 @@ class Crawling:
         entrust: Callable[[int, bytes], Awaitable[object]] | None,
         leads: Callable[[], bool],
         fetcher: Fetcher,
-        manners: Manners,
+        manners: PolitenessPolicy,
     ) -> None:
         self._number = number
         self._place = place
@@ -117,8 +117,8 @@ class Crawling:
         self._later: dict[int, float] = {}  # the retry time of each failed page
         self._rules: dict[str, Rules] = {}
         self._hosts: dict[str, asyncio.Task[None]] = {}
-        self._slots = asyncio.Semaphore(AT_ONCE)
-        self._visits = asyncio.Semaphore(AT_ONCE)
+        self._slots = asyncio.Semaphore(CONCURRENCY)
+        self._visits = asyncio.Semaphore(CONCURRENCY)
         self._clock = asyncio.get_running_loop().time
         self._began = time.time() - self._clock()
         self._failure: BaseException | None = None  # a bug in this worker; the others continue without it
@@ -129,7 +129,7 @@ class Crawling:
 
     async def run(self) -> None:
         """Crawl until no pages are left."""
-        helpers = [asyncio.create_task(self._entrust_results(self._entrust))] if self._entrust else []
+        helpers = [asyncio.create_task(self._back_up_results(self._entrust))] if self._entrust else []
         for task in helpers:
             task.add_done_callback(self._end)
         next_tick = 0.0
@@ -138,14 +138,19 @@ class Crawling:
                 if self._failure:
                     raise self._failure
                 self._news.clear()
-                claims = self._frontier.claimable(self._number)[: _BUSY - len(self._hosts)]
+                claims = self._frontier.claimable(self._number)[: _MAX_ACTIVE_HOSTS - len(self._hosts)]
                 now = self._clock()
                 is_tick = now >= next_tick
                 if is_tick or claims or self._lost or (self._results and self._is_late(now)):
                     self._reported = now
                     next_tick = now + TICK if is_tick else next_tick
                     await self._report(claims, tick=is_tick and self._leads())
-                await asyncio.sleep(min(_LATEST, max(_SOONEST, self._frontier.least() / _RATE)))
+                await asyncio.sleep(
+                    min(
+                        _MAX_REPORT_INTERVAL_SECONDS,
+                        max(_MIN_REPORT_INTERVAL_SECONDS, self._frontier.least() / _PAGES_PER_DELAY_SECOND),
+                    )
+                )
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._news.wait(), max(0.0, next_tick - self._clock()))
         finally:
@@ -155,7 +160,7 @@ class Crawling:
     # --- reporting ---
     def _is_late(self, now: float) -> bool:
         """Return whether to report now, because others need links or this worker is idle."""
-        return self._has_new_links or not self._hosts or now >= self._reported + _LATEST
+        return self._has_new_links or not self._hosts or now >= self._reported + _MAX_REPORT_INTERVAL_SECONDS
 
     def lose(self, number: int, entrusted: Iterable[bytes]) -> None:
         """Record that a worker has died, with the reports that it backed up here."""
@@ -187,11 +192,11 @@ class Crawling:
             except WetwareError as error:  # there is no leader yet, or it has changed
                 if self._clock() > deadline:
                     raise BrokenError(f"no majority of the workers is there: {error}") from None
-                await asyncio.sleep(_AGAIN)
+                await asyncio.sleep(_REPORT_RETRY_SECONDS)
             else:
                 return
 
-    async def _entrust_results(self, entrust: Callable[[int, bytes], Awaitable[object]]) -> None:
+    async def _back_up_results(self, entrust: Callable[[int, bytes], Awaitable[object]]) -> None:
         """Back up results with another worker before they occupy all slots."""
         while True:
             await self._many_alone.wait()
@@ -223,12 +228,12 @@ class Crawling:
     async def _crawl(self, name: str) -> None:
         """Fetch a host's pending pages sequentially, as long as this worker owns the host."""
         waiting: deque[int] = deque()
-        while self._waits(name, waiting):
+        while self._has_pending_pages(name, waiting):
             async with self._visits:
                 pause = await self._visit(name, waiting)
             await asyncio.sleep(pause)
 
-    def _waits(self, name: str, waiting: deque[int]) -> bool:
+    def _has_pending_pages(self, name: str, waiting: deque[int]) -> bool:
         """Return whether this worker has pages of a host to fetch, and put the next ones in `waiting`."""
         host = self._frontier.hosts[name]  # restoring a snapshot replaces this object
         if host.owner != self._number:
@@ -239,8 +244,8 @@ class Crawling:
 
     async def _visit(self, name: str, waiting: deque[int]) -> float:
         """Fetch pages of a host, and return the seconds to wait before its next request."""
-        for _ in range(VISIT):
-            if not self._waits(name, waiting):
+        for _ in range(PAGES_PER_VISIT):
+            if not self._has_pending_pages(name, waiting):
                 break
             number = waiting[0]
             if (pause := self._later.get(number, 0.0) - self._clock()) > 0:
@@ -261,7 +266,7 @@ class Crawling:
                 self._slots.release()
             else:  # the slot is freed once another worker has the result
                 self._alone[number] = result
-                if len(self._alone) >= _ALONE:
+                if len(self._alone) >= _MAX_RESULTS_WITHOUT_BACKUP:
                     self._many_alone.set()
             if (pause := max(self._manners.delay, rules.delay)) > 0:
                 return pause
@@ -273,9 +278,9 @@ class Crawling:
             if name in self._rules:
                 break
             answer = await self._fetcher.robots(urljoin(url, "/robots.txt"))
-            if not answer.may_change:
+            if not answer.is_retryable:
                 self._rules[name] = Rules(answer)
-        return self._rules.setdefault(name, Rules(Answer(0)))
+        return self._rules.setdefault(name, Rules(Response(0)))
 
     async def _fetch(self, number: int, url: str, rules: Rules) -> Result | None:
         """Fetch a page and return its result, or None if it should be retried."""
@@ -283,8 +288,8 @@ class Crawling:
             return Result(number, FORBIDDEN, self._now())
         answer = await self._fetcher.get(url)
         self._tried[number] += 1
-        if answer.may_change and self._tried[number] < self._manners.tries:
-            wait = answer.wait if answer.wait >= 0 else _PAUSE * self._tried[number]
+        if answer.is_retryable and self._tried[number] < self._manners.tries:
+            wait = answer.wait if answer.wait >= 0 else _PAGE_RETRY_SECONDS * self._tried[number]
             self._later[number] = self._clock() + wait
             return None
         del self._tried[number]
@@ -294,7 +299,7 @@ class Crawling:
         links = [known.get(link, link) for link in links]
         return Result(number, answer.status, self._now(), len(answer.body), links)
 
-    async def _links(self, url: str, answer: Answer) -> list[str]:
+    async def _links(self, url: str, answer: Response) -> list[str]:
         if 300 <= answer.status < 400:
             target = resolve(url, answer.header("location"))
             return [target] if target and self._manners.inside(host_of(target)) else []

@@ -9,17 +9,17 @@ from wetware.capnp.client import release
 from wetware.errors import WetwareError
 from wetware.schema.http_capnp import Requester
 
-__all__ = ["AGENT", "Answer", "Fetcher", "Rules"]
+__all__ = ["AGENT", "Fetcher", "Response", "Rules"]
 
 AGENT: Final = "wetware-example-crawler"
 _HEADERS: Final = [{"key": "User-Agent", "value": AGENT}]
-_PIECE: Final = 64 << 10
-_LONGEST_WAIT: Final = 30.0
+_CHUNK_BYTES: Final = 64 << 10
+_MAX_WAIT_SECONDS: Final = 30.0
 _ROBOTS_BYTES: Final = 500 << 10
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     """An HTTP response.
 
     Attributes:
@@ -37,7 +37,7 @@ class Answer:
         return (self.headers or {}).get(name, "")
 
     @property
-    def may_change(self) -> bool:
+    def is_retryable(self) -> bool:
         """Whether a retry might succeed."""
         return self.status in {0, 429} or self.status >= 500
 
@@ -45,13 +45,13 @@ class Answer:
     def wait(self) -> float:
         """The retry delay in seconds that the server requests, or -1 if it requests none."""
         text = self.header("retry-after").strip()
-        return min(float(text), _LONGEST_WAIT) if text.isdecimal() else -1.0
+        return min(float(text), _MAX_WAIT_SECONDS) if text.isdecimal() else -1.0
 
 
 class Rules:
     """The rules in a host's robots.txt. Nothing is allowed until they are known."""
 
-    def __init__(self, answer: Answer) -> None:
+    def __init__(self, answer: Response) -> None:
         # RFC 9309: a missing file allows everything, and an unreachable one allows nothing.
         self._all = 400 <= answer.status < 500 and answer.status != 429
         text = answer.body.decode("utf-8", "replace") if answer.status == 200 else ""
@@ -65,7 +65,7 @@ class Rules:
     def delay(self) -> float:
         """The crawl delay in seconds."""
         delay = None if self._rules is None else self._rules.crawl_delay(AGENT)
-        return min(delay or 0.0, _LONGEST_WAIT)
+        return min(delay or 0.0, _MAX_WAIT_SECONDS)
 
 
 class Fetcher:
@@ -82,7 +82,7 @@ class Fetcher:
         self._seconds = seconds
         self._size = size
 
-    async def get(self, url: str, redirects: int = 0, size: int = 0) -> Answer:
+    async def get(self, url: str, redirects: int = 0, size: int = 0) -> Response:
         """Fetch a page. A redirect is returned as the response unless `redirects` allows following it."""
         most = size or self._size
         request = {
@@ -94,13 +94,13 @@ class Fetcher:
         try:
             response = (await self._http.request(request=request)).response
         except WetwareError:
-            return Answer(0)
+            return Response(0)
         headers = {header.key.lower(): header.value for header in response.headers}
         body = bytearray(response.body[:most])
         rest = response.rest
         try:
             while rest and len(body) < most:
-                piece = (await rest.pull(limit=min(_PIECE, most - len(body)))).content
+                piece = (await rest.pull(limit=min(_CHUNK_BYTES, most - len(body)))).content
                 if not piece:
                     break
                 body += piece
@@ -109,8 +109,8 @@ class Fetcher:
         finally:
             if rest:
                 release(rest)  # this cancels the request
-        return Answer(response.status, bytes(body), headers)
+        return Response(response.status, bytes(body), headers)
 
-    async def robots(self, url: str) -> Answer:
+    async def robots(self, url: str) -> Response:
         """Fetch a robots.txt, following redirects."""
         return await self.get(url, redirects=5, size=_ROBOTS_BYTES)

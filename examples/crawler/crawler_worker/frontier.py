@@ -6,8 +6,8 @@ Invariants:
 
 1. A host has one owner at a time: the first worker whose claim is committed. Crawl delays, robots.txt and
    single pages therefore need no consensus (test_first_claim_of_a_host_wins).
-2. A claim is a lease. It ends when its owner is reported dead or is silent for `LEASE` ticks. Any worker can
-   then fetch the unreported pages (test_hosts_of_a_dead_worker_are_released).
+2. A claim is a lease. It ends when its owner is reported dead or is silent for `LEASE_TICKS` ticks. Any
+   worker can then fetch the unreported pages (test_hosts_of_a_dead_worker_are_released).
 3. A page has one result: the first that is committed (test_first_result_for_a_page_wins).
 4. A page is fetched if a path of at most `depth` links leads to it, in whatever order the paths are found
    (test_crawled_pages_are_independent_of_fetch_order).
@@ -24,18 +24,28 @@ from dataclasses import asdict, dataclass, field
 from itertools import islice
 from typing import Any, Final
 
-__all__ = ["FORBIDDEN", "LEASE", "NOBODY", "SILENT", "Frontier", "Limits", "Page", "Report", "Result"]
+__all__ = [
+    "FORBIDDEN",
+    "LEASE_TICKS",
+    "NO_RESPONSE",
+    "NO_WORKER",
+    "Frontier",
+    "Limits",
+    "Page",
+    "Report",
+    "Result",
+]
 
-LEASE: Final = 5
+LEASE_TICKS: Final = 5
 """Ticks for which a worker may be silent."""
-NOBODY: Final = 0
+NO_WORKER: Final = 0
 """The worker number that means "no worker"."""
 
 WAITING: Final = -1
 TOO_DEEP: Final = -2
 FORBIDDEN: Final = -3
 """The result of a page that robots.txt forbids."""
-SILENT: Final = 0
+NO_RESPONSE: Final = 0
 """The result of a page that did not respond."""
 
 
@@ -81,7 +91,7 @@ class Page:
 class Host:
     """A host's pending page numbers, and its owner."""
 
-    owner: int = NOBODY
+    owner: int = NO_WORKER
     waiting: dict[int, None] = field(default_factory=dict)
 
 
@@ -161,8 +171,8 @@ class Frontier:
         pages: all known pages, by number.
         numbers: the page numbers, by URL.
         hosts: the hosts, by name.
-        queues: the names of hosts with pending pages, by owner. Each worker has a local queue, and `NOBODY`
-            owns the global one.
+        queues: the names of hosts with pending pages, by owner. Each worker has a local queue, and
+            `NO_WORKER` owns the global one.
         members: the workers, by number.
         left: the number of pending pages.
         changed: the pages whose result or depth has changed since the last `take_changed`.
@@ -179,7 +189,7 @@ class Frontier:
         self.numbers: dict[str, int] = {}
         self.hosts: dict[str, Host] = {}
         self.members = {number: Member() for number in range(1, self._workers + 1)}
-        self.queues: dict[int, dict[str, None]] = {number: {} for number in (NOBODY, *self.members)}
+        self.queues: dict[int, dict[str, None]] = {number: {} for number in (NO_WORKER, *self.members)}
         self.left = 0
         self.changed: dict[int, None] = {}
         self._accepted = 0
@@ -192,7 +202,7 @@ class Frontier:
         """Return the unowned hosts that a worker may claim, up to its share of the hosts with work."""
         alive = sum(member.lost_at is None for member in self.members.values())
         share = -(-sum(map(len, self.queues.values())) // max(alive, 1))
-        return list(islice(self.queues[NOBODY], max(0, share - len(self.queues[worker]))))
+        return list(islice(self.queues[NO_WORKER], max(0, share - len(self.queues[worker]))))
 
     def least(self) -> int:
         """The smallest number of pending pages of any live worker."""
@@ -217,15 +227,15 @@ class Frontier:
         for result in report.results:
             self._finish(report.worker, member, result)
         for number in report.lost:
-            self._lose(number, report.at)
+            self._mark_dead(number, report.at)
         if report.tick:
             self._clock += 1
             for number, other in self.members.items():
-                if self._clock - other.heard > LEASE:
-                    self._lose(number, report.at)
+                if self._clock - other.heard > LEASE_TICKS:
+                    self._mark_dead(number, report.at)
         for name in report.claims:
-            if name in self.queues[NOBODY]:
-                self._give(name, report.worker)
+            if name in self.queues[NO_WORKER]:
+                self._assign_host(name, report.worker)
 
     def _finish(self, worker: int, member: Member, result: Result) -> None:
         page = self.pages[result.page]
@@ -247,16 +257,16 @@ class Frontier:
             if depth < self.pages[link].depth:
                 self._reach(link, depth)
 
-    def _lose(self, number: int, at: float) -> None:
+    def _mark_dead(self, number: int, at: float) -> None:
         """Mark a worker as dead and release its hosts."""
         member = self.members[number]
         if member.lost_at is None:
             member.lost_at = at
         for name, host in self.hosts.items():
             if host.owner == number:
-                self._give(name, NOBODY)
+                self._assign_host(name, NO_WORKER)
 
-    def _give(self, name: str, owner: int) -> None:
+    def _assign_host(self, name: str, owner: int) -> None:
         host = self.hosts[name]
         if host.waiting:
             del self.queues[host.owner][name]
@@ -317,7 +327,7 @@ class Frontier:
         self.numbers = {page.url: number for number, page in enumerate(self.pages)}
         self.hosts = {name: Host(owner) for name, owner in state["owners"].items()}
         self.members = {int(number): Member(*row) for number, row in state["members"].items()}
-        self.queues = {number: {} for number in (NOBODY, *self.members)}
+        self.queues = {number: {} for number in (NO_WORKER, *self.members)}
         self._clock = state["clock"]
         self.left = 0
         self._accepted = sum(page.status != TOO_DEEP for page in self.pages)

@@ -13,15 +13,15 @@ from urllib.parse import urljoin, urlsplit
 from w3lib.encoding import html_to_unicode
 from w3lib.url import canonicalize_url
 
-__all__ = ["MOST_LINKS", "canonical", "host_of", "links_of", "resolve"]
+__all__ = ["MAX_LINKS", "canonical", "host_of", "links_of", "resolve"]
 
-MOST_LINKS: Final = 2000
+MAX_LINKS: Final = 2000
 """The maximum number of links to follow from one page."""
-_LONGEST: Final = 2000
+_MAX_URL_LENGTH: Final = 2000
 _PORTS: Final = {"http": ":80", "https": ":443"}
-_PIECE: Final = 8 << 10
+_CHUNK_CHARACTERS: Final = 8 << 10
 """The number of characters to parse before yielding to other tasks."""
-_KEPT: Final = 1 << 14
+_CACHE_SIZE: Final = 1 << 14
 
 _PLAIN: Final = re.compile(
     r"https?://(?:[a-z][a-z0-9]{0,30}\.){1,6}[a-z]{2,30}/"
@@ -48,7 +48,7 @@ _LINK: Final = re.compile(
 _unescape: Final = getattr(html.parser, "_unescape_attrvalue", html.unescape)
 """The parser's function for character references in attributes, which differs between Python versions."""
 _OPAQUE: Final = "script|style|title|textarea|xmp|iframe|noembed|noframes|noscript|plaintext"
-_BORING: Final = re.compile(
+_SKIPPABLE: Final = re.compile(
     rf"(?:[^<]++|</[a-z][a-z0-9]*+{_BLANKS}*+>|<title>[^<]*+</title>"
     rf"|<(?!(?:a|area|base|{_OPAQUE})\b)[a-z][a-z0-9]*+{_ATTRIBUTES}{_BLANKS}*+/?+>)++",
     re.IGNORECASE | re.ASCII,
@@ -59,7 +59,7 @@ _BORING: Final = re.compile(
 def _is_plain(url: str) -> bool:
     """Return whether a URL is certainly canonical already, as most are."""
     path, _, query = url.partition("?")
-    if len(url) > _LONGEST or not _PLAIN.fullmatch(path):
+    if len(url) > _MAX_URL_LENGTH or not _PLAIN.fullmatch(path):
         return False
     if len(path) == len(url):
         return True
@@ -67,7 +67,7 @@ def _is_plain(url: str) -> bool:
     return _QUERY.fullmatch(query) is not None and pairs == sorted(pairs)
 
 
-def _tidied(url: str) -> str:
+def _normalize_simple_url(url: str) -> str:
     """Normalise a common form of URL cheaply. Unusual URLs are left to the library."""
     origin = _ORIGIN.match(url)
     if not origin:
@@ -82,14 +82,14 @@ def _tidied(url: str) -> str:
 
 
 # The pages of a host share most of their links, and parsing a URL is expensive, so results are cached.
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def canonical(url: str) -> str | None:
     """Return the canonical form of a URL, or None if it is not HTTP or is too long."""
-    if _is_plain(url) or _is_plain(url := _tidied(url)):
+    if _is_plain(url) or _is_plain(url := _normalize_simple_url(url)):
         return url
     try:
         whole: str = canonicalize_url(url.strip())
-        if _NAMED.match(whole) and len(whole) <= _LONGEST:
+        if _NAMED.match(whole) and len(whole) <= _MAX_URL_LENGTH:
             return whole
         parts = urlsplit(whole)
         if parts.scheme not in _PORTS or not parts.hostname or parts.username is not None:
@@ -98,7 +98,7 @@ def canonical(url: str) -> str | None:
         return None
     host = parts.netloc.removesuffix(_PORTS[parts.scheme])
     form = parts._replace(netloc=host).geturl()
-    return form if len(form) <= _LONGEST else None
+    return form if len(form) <= _MAX_URL_LENGTH else None
 
 
 def resolve(base: str, reference: str) -> str | None:
@@ -111,12 +111,12 @@ def resolve(base: str, reference: str) -> str | None:
     return _resolve(base, reference)
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def _resolve(base: str, reference: str) -> str | None:
-    return _joined(base, reference.partition("#")[0]) or _resolved(base, reference)
+    return _resolve_simple_reference(base, reference.partition("#")[0]) or _resolved(base, reference)
 
 
-def _joined(folder: str, path: str) -> str | None:
+def _resolve_simple_reference(folder: str, path: str) -> str | None:
     """Resolve a simple reference. Return None if it needs full parsing."""
     if path[:1] in {"", "?"}:
         return None
@@ -148,7 +148,7 @@ def _resolved(base: str, reference: str) -> str | None:
         return None
 
 
-@lru_cache(maxsize=_KEPT)
+@lru_cache(maxsize=_CACHE_SIZE)
 def host_of(url: str) -> str:
     """Return the host name of a canonical URL, without the port."""
     netloc = url.split("/", 3)[2]
@@ -176,7 +176,7 @@ class _Anchors(HTMLParser):
                 target = link[link.lastindex or 1]
                 self._add(_unescape(target) if "&" in target else target)
                 end = link.end()
-            run = _BORING.match(self.rawdata, end)
+            run = _SKIPPABLE.match(self.rawdata, end)
             found = bool(link or run)
             end = run.end() if run else end
         return end if end > i else super().parse_starttag(i)
@@ -186,7 +186,7 @@ class _Anchors(HTMLParser):
         return j
 
     def _add(self, target: str) -> None:
-        if len(self.targets) < MOST_LINKS:
+        if len(self.targets) < MAX_LINKS:
             self.targets[target] = None
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
@@ -212,9 +212,9 @@ async def links_of(url: str, kind: str, body: bytes, inside: Callable[[str], boo
     """
     text = html_to_unicode(kind, body, default_encoding="utf-8")[1]
     anchors = _Anchors()
-    for start in range(0, len(text), _PIECE):
+    for start in range(0, len(text), _CHUNK_CHARACTERS):
         try:
-            anchors.feed(text[start : start + _PIECE])
+            anchors.feed(text[start : start + _CHUNK_CHARACTERS])
         except AssertionError:  # raised for some malformed declarations before Python 3.14
             break
         if start:

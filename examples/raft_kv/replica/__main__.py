@@ -17,7 +17,7 @@ from wetware.raft.node import RaftNode
 from wetware.schema.raft_capnp import Raft
 
 
-class Door(Replica.Server):
+class OperatorServer(Replica.Server):
     """The capability for this replica's operator."""
 
     def __init__(self, node: RaftNode, peers: dict[int, Raft]) -> None:
@@ -45,7 +45,7 @@ async def main(member: int, founders: list[int]) -> None:
 
     node = RaftNode(member, find, machine=Store(), store=DurableLog.open("/log"), founders=founders)
     async with connect() as host, node:
-        await host.provide(Door(node, peers))
+        await host.provide(OperatorServer(node, peers))
         await node.stopped()
 
 

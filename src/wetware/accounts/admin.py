@@ -12,14 +12,14 @@ from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
-from wetware.cluster.core.policy import TENANTS, AccountLimits, tenant_prefix
+from wetware.cluster.core.policy import TENANT_PREFIX_ROOT, AccountLimits, tenant_prefix
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_KEYS
 from wetware.sandbox.snapshots.kept_sessions import KeptSessions
 from wetware.schema.accounts_capnp import Accounts_Server
-from wetware.work.core.records import WORK
+from wetware.work.core.records import WORK_PREFIX
 from wetware.work.node import secret_store
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ class AccountsServer(Accounts_Server):
         self,
         guests: Guests,
         store: ClusterStore,
-        secrets: secret_store.KeptSecrets,
+        secrets: secret_store.SecretStore,
         policy: Policy,
         account: PeerId,
         monitor: Callable[[], Server],
@@ -126,13 +126,13 @@ class AccountsServer(Accounts_Server):
         if not self._store.exists:  # reading would create a store
             return usage
         service = self._store.service
-        async for item in Store(service.own(WORK)).items(prefix):
-            usage[item.key.partition("/")[0]]["jobs"] += len(WORK + item.key) + len(item.value)
-        async for item in Store(service.own(secret_store.RECORDS)).items(prefix):
+        async for item in Store(service.internal_handle(WORK_PREFIX)).items(prefix):
+            usage[item.key.partition("/")[0]]["jobs"] += len(WORK_PREFIX + item.key) + len(item.value)
+        async for item in Store(service.internal_handle(secret_store.RECORD_PREFIX)).items(prefix):
             usage[item.key.partition("/")[0]]["secrets"] += 1
-        async for item in Store(service.handle()).items(TENANTS + prefix):
+        async for item in Store(service.handle()).items(TENANT_PREFIX_ROOT + prefix):
             usage[item.key.split("/")[1]]["store"] += len(item.key.encode()) + len(item.value)
-        async for item in Store(service.own(_USAGE_RECORD_PREFIX)).items(prefix):
+        async for item in Store(service.internal_handle(_USAGE_RECORD_PREFIX)).items(prefix):
             name, (digits, _, key) = item.key.partition("/")[0], item.value.partition(b" ")
             if digits.isdigit() and not key.startswith(tenant_prefix(name).encode()):
                 usage[name]["store"] += int(digits)
@@ -143,8 +143,8 @@ class AccountsServer(Accounts_Server):
         account, guests = PeerId.parse(id), self._guests
         if self._store.exists:  # first, or nodes would restart the services that are ended below
             service = self._store.service
-            for records in (WORK, secret_store.RECORDS, _USAGE_RECORD_PREFIX):
-                await _delete_all(Store(service.own(f"{records}{account}/")))
+            for records in (WORK_PREFIX, secret_store.RECORD_PREFIX, _USAGE_RECORD_PREFIX):
+                await _delete_all(Store(service.internal_handle(f"{records}{account}/")))
             await _delete_all(Store(service.handle().narrowed(tenant_prefix(account))))
         guests.end_processes(account, "the account was purged")
         guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
@@ -173,6 +173,6 @@ def _remove_blobs(store: BlobStore, account: str) -> None:
     for session in sessions.all():
         with contextlib.suppress(LocalError):  # it has expired meanwhile
             sessions.remove(session.name)
-    for cid, holds in store.held():
+    for cid, holds in store.all_holds():
         if any(map(owned, holds)):
             store.discard(cid, owned)

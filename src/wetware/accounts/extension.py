@@ -46,6 +46,6 @@ class AccountsExtension(Extension):
         store, secrets = self._kv.store, self._work.secrets
         return {
             "accounts": AccountsServer(
-                self._guests, store, secrets, self._policy, account, monitor, self._work.refusal
+                self._guests, store, secrets, self._policy, account, monitor, self._work.refusal_reason
             )
         }

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 from wetware.errors import LimitError, LocalError
 
-__all__ = ["Allowance"]
+__all__ = ["UsageLimiter"]
 
 
-class Allowance:
+class UsageLimiter:
     """The remaining uses of a grant.
 
     Args:
@@ -36,11 +36,11 @@ class Allowance:
         self._remaining = dict(self._limits)
         self._noun = what
 
-    def names(self, *kinds: str) -> bool:
+    def has_limit_for(self, *kinds: str) -> bool:
         """Return whether any of these kinds has its own limit."""
         return any(kind in self._remaining for kind in kinds)
 
-    def take(self, *kinds: str) -> None:
+    def consume(self, *kinds: str) -> None:
         """Count one use, which may be of several kinds. Raises `LimitError` if none is left."""
         names: list[str | None] = [kind for kind in kinds if kind in self._remaining]
         for name in names or (names := [None]):

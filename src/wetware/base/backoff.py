@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     import random
 
-__all__ = ["ExponentialBackoff", "exponential"]
+__all__ = ["ExponentialBackoff", "exponential_delay"]
 
 _JITTER: Final = 0.2
 """The random fraction by which a delay varies, so that many callers do not retry in lockstep."""
 
 
-def exponential(attempt: int, first: float, most: float) -> float:
+def exponential_delay(attempt: int, first: float, most: float) -> float:
     """Return the delay before an attempt: `first` for attempt 0, then doubling up to `most`."""
     return float(min(most, first * 2 ** min(attempt, 60)))
 
@@ -41,7 +41,7 @@ class ExponentialBackoff:
 
     def wait(self) -> float:
         """Return the delay in seconds, and increase the next one."""
-        seconds = exponential(self._attempt, self.first, self.most)
+        seconds = exponential_delay(self._attempt, self.first, self.most)
         self._attempt += 1
         if self._random is not None:
             seconds *= self._random.uniform(1 - _JITTER, 1 + _JITTER)
@@ -51,7 +51,7 @@ class ExponentialBackoff:
         """Whether it is time for the next attempt."""
         return now >= self.next
 
-    def due(self, now: float) -> bool:
+    def claim_attempt(self, now: float) -> bool:
         """Whether it is time for the next attempt; if so, the following one is scheduled."""
         if now < self.next:
             return False

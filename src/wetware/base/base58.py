@@ -19,7 +19,7 @@ __all__ = ["b58decode", "b58encode"]
 
 _ALPHABET: Final = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 _VALUES: Final = {character: value for value, character in enumerate(_ALPHABET)}
-_PAIRS: Final = [one + other for one in _ALPHABET for other in _ALPHABET]
+_DIGIT_PAIRS: Final = [one + other for one in _ALPHABET for other in _ALPHABET]
 
 
 def b58encode(data: bytes) -> str:
@@ -27,7 +27,7 @@ def b58encode(data: bytes) -> str:
     number, pairs = int.from_bytes(data), []
     while number:
         number, pair = divmod(number, 3364)
-        pairs.append(_PAIRS[pair])
+        pairs.append(_DIGIT_PAIRS[pair])
     pairs.reverse()
     digits = "".join(pairs).lstrip("1")  # the first pair may have a leading zero digit
     return digits if data[:1] != b"\0" else "1" * (len(data) - len(data.lstrip(b"\0"))) + digits

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-__all__ = ["CAN_LOCK", "is_locked", "lock", "one_at_a_time", "share"]
+__all__ = ["CAN_LOCK", "is_locked", "lock", "lock_shared", "one_at_a_time"]
 
 CAN_LOCK = sys.platform != "win32"
 """Whether this platform supports file locks."""
@@ -29,7 +29,7 @@ def lock(file: IO[bytes] | int) -> bool:
     return _try_lock(file, shared=False)
 
 
-def share(file: IO[bytes] | int) -> bool:
+def lock_shared(file: IO[bytes] | int) -> bool:
     """Like `lock`, but take a shared lock, which prevents only exclusive ones."""
     return _try_lock(file, shared=True)
 

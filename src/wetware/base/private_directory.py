@@ -35,9 +35,9 @@ __all__ = [
     "UnsafeDirectoryError",
     "cache_root",
     "in_private_volume",
+    "is_same_or_inside",
     "overlap",
     "private_directory",
-    "same_or_inside",
     "secret_in",
     "secret_path",
     "xdg_directory",
@@ -214,10 +214,10 @@ def _make_secret(path: Path, *, replace: bool) -> None:
 
 def overlap(one: Path, other: Path) -> bool:
     """Return whether two paths are the same, or one is inside the other."""
-    return same_or_inside(one, other) or same_or_inside(other, one)
+    return is_same_or_inside(one, other) or is_same_or_inside(other, one)
 
 
-def same_or_inside(path: Path, directory: Path) -> bool:
+def is_same_or_inside(path: Path, directory: Path) -> bool:
     """Return whether the path is or is inside the directory, even through a symlink or bind mount."""
     real, target = Path(os.path.realpath(path)), Path(os.path.realpath(directory))
     if real == target or target in real.parents:

@@ -39,7 +39,7 @@ class Quota:
             within is None or within.fits(kind, amount)
         )
 
-    def take(self, kind: str, amount: int = 1) -> None:
+    def acquire(self, kind: str, amount: int = 1) -> None:
         """Increase the usage by `amount`.
 
         Raises:
@@ -54,7 +54,7 @@ class Quota:
                 allowed=self._limits[kind],
             )
         if self._parent is not None:
-            self._parent.take(kind, amount)
+            self._parent.acquire(kind, amount)
         self.used[kind] += amount
 
     def add(self, kind: str, amount: int) -> None:
@@ -81,7 +81,7 @@ class AccountQuotas(Generic[K]):
         self._of_account = of_account
         self.accounts: dict[K, Quota] = {}
 
-    def of(self, account: K) -> Quota:
+    def for_account(self, account: K) -> Quota:
         """Return the quota of an account, which all of its logins share."""
         quota = self.accounts.get(account)
         if quota is None:

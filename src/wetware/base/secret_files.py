@@ -19,12 +19,12 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from pathlib import Path
 
-__all__ = ["load_or_create_secret", "private_directory", "read_beginning", "read_private", "write_private"]
+__all__ = ["load_or_create_secret", "private_directory", "read_file_head", "read_private", "write_private"]
 
 _SECRET_BYTES: Final = 32
 
 
-def read_beginning(path: Path, most: int, *, called: str = "") -> bytes:
+def read_file_head(path: Path, most: int, *, called: str = "") -> bytes:
     """Read up to `most` bytes of a file that only its owner may read.
 
     Raises:
@@ -44,7 +44,7 @@ def read_private(path: Path, largest: int = 65_536) -> bytes:
     Raises:
         LocalError: it cannot be read, others can access it, or it is too large.
     """
-    content = read_beginning(path, largest + 1)
+    content = read_file_head(path, largest + 1)
     if len(content) > largest:
         raise LocalError(f"{path} is too large: it exceeds {largest} bytes")
     return content

@@ -47,7 +47,7 @@ class Stopwatch:
             watcher()
 
     @property
-    def runs(self) -> bool:
+    def is_running(self) -> bool:
         """Whether the stopwatch is running."""
         return self._holders > 0
 

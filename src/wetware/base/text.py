@@ -20,7 +20,7 @@ from typing import Any, Final
 
 from wetware.errors import LocalError
 
-__all__ = ["NotTextError", "SavedStream", "decoded", "lines_of", "pem", "toml", "without_mark"]
+__all__ = ["BomDecoder", "NotTextError", "decoded", "normalize_pem", "numbered_lines", "toml", "without_mark"]
 
 # UTF-32's little-endian mark begins with UTF-16's
 _BYTE_ORDER_MARKS: Final = (
@@ -85,7 +85,7 @@ def without_mark(content: bytes) -> bytes:
         return content
 
 
-def pem(content: bytes, called: str) -> bytes:
+def normalize_pem(content: bytes, called: str) -> bytes:
     """Normalize PEM keys and certificates so that OpenSSL can read them. Comments may use any encoding.
 
     Raises:
@@ -122,13 +122,13 @@ def toml(text: str) -> dict[str, Any]:
     raise NotTextError(f"invalid TOML: {said}")
 
 
-def lines_of(text: str, comment: str = "#") -> list[tuple[int, str]]:
+def numbered_lines(text: str, comment: str = "#") -> list[tuple[int, str]]:
     """Return the stripped lines with their 1-based numbers, omitting blank lines and comments."""
     found = [(number, line.strip()) for number, line in enumerate(text.split("\n"), 1)]
     return [(number, line) for number, line in found if line and not line.startswith(comment)]
 
 
-class SavedStream:
+class BomDecoder:
     """Incrementally converts a stream with a byte-order mark to plain UTF-8. Other streams are unchanged."""
 
     __slots__ = ("_decoder", "_head")

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from wetware.bench.languages import Program, build
-from wetware.bench.measuring import median, on_processors, processors, ratio, run_interleaved_async
+from wetware.bench.measuring import available_cpus, median, pinned_to_cpus, ratio, run_interleaved_async
 from wetware.bench.nodes import started_nodes
 from wetware.bench.results import Cell, Chart, Section, Table
 from wetware.errors import LocalError, WetwareError
@@ -41,7 +41,7 @@ def core_counts(available: int) -> list[int]:
 
 async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
     """Measure the busy workload on one node and on three."""
-    cores = core_counts(len(processors()))
+    cores = core_counts(len(available_cpus()))
     processes = [1, 2, 8] if quick else [1, 2, 4, 8, 32]
     rounds, part = (2, 2) if quick else (3, 1)
     section = Section(
@@ -99,14 +99,14 @@ async def _measure(
 ) -> dict[tuple[int, int], list[float]]:
     """Return the seconds of each round, by processor count and amount of work."""
 
-    def way(processors: int, turns: int) -> Callable[[], Any]:
+    def variant(processors: int, turns: int) -> Callable[[], Any]:
         async def run() -> float:
-            with on_processors(processors, pids):
+            with pinned_to_cpus(processors, pids):
                 return await _run(spawn, count, turns)
 
         return run
 
-    ways = {(each, turns): way(each, turns) for turns in (0, work) for each in cores}
+    ways = {(each, turns): variant(each, turns) for turns in (0, work) for each in cores}
     named = {f"{each} {turns}": run for (each, turns), run in ways.items()}
     found = await run_interleaved_async(named, rounds)
     return dict(zip(ways, found.values(), strict=True))
@@ -115,12 +115,12 @@ async def _measure(
 async def _run(spawn: Spawn, count: int, work: int) -> float:
     arguments = ["counting", str(work // count)]
 
-    async def one(number: int) -> int:
+    async def run_one(number: int) -> int:
         process = await spawn(number, arguments)
         return int(await process.wait())
 
     began = time.perf_counter()
-    codes = await asyncio.gather(*(one(number) for number in range(count)))
+    codes = await asyncio.gather(*(run_one(number) for number in range(count)))
     took = time.perf_counter() - began
     if any(codes):
         raise LocalError(f"a benchmark process failed with exit code {max(codes)}")

@@ -25,12 +25,12 @@ from pathlib import Path
 from typing import IO, Any, Final
 
 from wetware.bench.measuring import median, percentile
-from wetware.bench.nodes import Fleet, end, started_nodes
+from wetware.bench.nodes import Fleet, started_nodes, stop_process
 from wetware.bench.results import Cell, Section, Table
 from wetware.bench.thread_states import STATES, Threads
 from wetware.errors import LocalError
 
-__all__ = ["contention", "examples"]
+__all__ = ["contention", "examples_directory"]
 
 _PACKAGE_DIRECTORY: Final = Path(__file__).resolve().parents[1]
 _SAMPLE_INTERVAL_SECONDS: Final = 0.005
@@ -55,7 +55,7 @@ asyncio.run(main())
 _PROGRESS: Final = re.compile(rb"(\d+) of (\d+) known pages")
 
 
-def examples() -> Path | None:
+def examples_directory() -> Path | None:
     """Return the directory with the crawler and its site, in the package or in the repository."""
     places = (_PACKAGE_DIRECTORY / "examples", _PACKAGE_DIRECTORY.parents[1] / "examples")
     return next((place for place in places if (place / "crawler" / "crawl.py").exists()), None)
@@ -73,7 +73,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
         "threads belong to the engine.",
         {"pages": pages, "nodes": _NODE_COUNT},
     )
-    found = examples()
+    found = examples_directory()
     if found is None:
         section.left_out.append("the crawler: it is neither in this package nor beside its sources")
         return section
@@ -120,7 +120,7 @@ async def _serve_site(found: Path, pages: int) -> AsyncIterator[str]:
             raise LocalError("the crawler's test site did not start")
         yield line.split()[-1]
     finally:
-        await end(process, signal.SIGKILL)
+        await stop_process(process, signal.SIGKILL)
 
 
 def _read(notes: Sequence[Path]) -> list[dict[str, Any]]:
@@ -168,7 +168,7 @@ async def _crawl(
                 raise LocalError(f"the crawl failed:\n{_read_error_output(errors)}")
             return seconds, threads, before
         finally:
-            await end(process, signal.SIGKILL)
+            await stop_process(process, signal.SIGKILL)
 
 
 async def _wait_for_last_page(told: asyncio.StreamReader) -> bool:

@@ -29,16 +29,23 @@ from wetware.bench.measuring import is_compiled
 from wetware.bench.results import Cell, Section, Table
 from wetware.errors import InternalError
 
-__all__ = ["COMMITTED", "TOLERANCE", "counts", "guard", "interpreter", "worse"]
+__all__ = [
+    "BASELINE_PATH",
+    "TOLERANCE",
+    "find_regressions",
+    "guard",
+    "interpreter_description",
+    "measure_counts",
+]
 
-COMMITTED: Final = Path(__file__).with_name("guard.json")
+BASELINE_PATH: Final = Path(__file__).with_name("guard.json")
 TOLERANCE: Final = 1.1
 _INSTRUCTIONS: Final = re.compile(rb"I\s+refs:\s+([\d,]+)")
 
 Counts = Mapping[str, Mapping[str, float]]
 
 
-def interpreter() -> str:
+def interpreter_description() -> str:
     """Describe the interpreter that the counts depend on.
 
     That is Python's minor version, and whether the cores are compiled.
@@ -53,15 +60,17 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
         "Guard",
         "The cost of one operation in interpreter steps, memory, system calls and bytes sent, "
         "next to the committed counts. An increase of more than ten percent is a failure.",
-        {"runs": RUNS_PER_COUNT, "interpreter": interpreter()},
+        {"runs": RUNS_PER_COUNT, "interpreter": interpreter_description()},
     )
-    found = await counts(instructions=not quick and shutil.which("valgrind") is not None, say=say)
+    found = await measure_counts(instructions=not quick and shutil.which("valgrind") is not None, say=say)
     if not quick and shutil.which("valgrind") is None:
         section.left_out.append("instructions: valgrind is not installed")
-    committed = json.loads(COMMITTED.read_text(encoding="utf-8")).get(interpreter(), {})
+    committed = json.loads(BASELINE_PATH.read_text(encoding="utf-8")).get(interpreter_description(), {})
     if not committed:
-        section.left_out.append(f"the comparison: no counts were committed for Python {interpreter()}")
-    section.failed += worse(found, committed)
+        section.left_out.append(
+            f"the comparison: no counts were committed for Python {interpreter_description()}"
+        )
+    section.failed += find_regressions(found, committed)
     rows: list[list[Cell]] = []
     for name, ours in found.items():
         for what, count in ours.items():
@@ -71,7 +80,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
     return section
 
 
-def worse(found: Counts, committed: Counts) -> list[str]:
+def find_regressions(found: Counts, committed: Counts) -> list[str]:
     """Return a description of each count that has grown by more than the tolerance."""
     return [
         f"{CASES[name][0]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
@@ -81,7 +90,7 @@ def worse(found: Counts, committed: Counts) -> list[str]:
     ]
 
 
-async def counts(*, instructions: bool, say: Callable[[str], None]) -> dict[str, dict[str, float]]:
+async def measure_counts(*, instructions: bool, say: Callable[[str], None]) -> dict[str, dict[str, float]]:
     """Count the work of all cases, each in a separate process."""
     found = cast("dict[str, dict[str, float]]", json.loads(await _run()))
     if instructions:
@@ -116,17 +125,19 @@ async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
 
 def _write(*, quick: bool) -> None:
     """Write this interpreter's counts, keeping the old instruction counts if none were measured."""
-    known = json.loads(COMMITTED.read_text(encoding="utf-8")) if COMMITTED.exists() else {}
-    found = asyncio.run(counts(instructions=not quick and shutil.which("valgrind") is not None, say=print))
-    before = known.get(interpreter(), {})
-    known[interpreter()] = {
+    known = json.loads(BASELINE_PATH.read_text(encoding="utf-8")) if BASELINE_PATH.exists() else {}
+    found = asyncio.run(
+        measure_counts(instructions=not quick and shutil.which("valgrind") is not None, say=print)
+    )
+    before = known.get(interpreter_description(), {})
+    known[interpreter_description()] = {
         name: {
             **{what: count for what, count in before.get(name, {}).items() if what == "instructions"},
             **{what: round(count, 3) for what, count in ours.items()},
         }
         for name, ours in found.items()
     }
-    COMMITTED.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n", encoding="utf-8")
+    BASELINE_PATH.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

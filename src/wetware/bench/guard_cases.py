@@ -62,7 +62,7 @@ class _Echo(Signer_Server):
 
 
 @asynccontextmanager
-async def _message(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
+async def _message_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Write a struct with texts and a list, and read it back."""
 
     async def run(count: int) -> None:
@@ -95,7 +95,7 @@ def _count_traffic(connection: Connection, traffic: Traffic) -> None:
 
 
 @asynccontextmanager
-async def _call(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
+async def _call_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Make sequential calls within one process."""
     async with Vat() as vat, Vat(_Echo()) as other:
         mine, _ = vat.connect_memory(other)
@@ -111,7 +111,7 @@ async def _call(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
 
 @asynccontextmanager
-async def _calls(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
+async def _concurrent_calls_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     """Make concurrent calls over a socket."""
     left, right = socket.socketpair()
     async with Vat() as vat, Vat(_Echo()) as other:
@@ -127,7 +127,7 @@ async def _calls(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
 
 @asynccontextmanager
-async def _process(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
+async def _process_table_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     """Take processes through the process table, from spawn to exit, without the engine."""
     table = ProcessTable()
 
@@ -144,7 +144,7 @@ async def _process(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
 
 @asynccontextmanager
-async def _raft(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
+async def _raft_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Commit entries sequentially on three members, without disk or network."""
     stores = {one: MemoryStorage(Snapshot.founding((1, 2, 3))) for one in (1, 2, 3)}
     nodes = {
@@ -179,7 +179,7 @@ async def _raft(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
 
 @asynccontextmanager
-async def _log(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
+async def _durable_log_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     """Make entries durable one at a time."""
     log = DurableLog.open(folder)
     log.save(HardState(1, 1, 1), snapshot=Snapshot.founding([1]))
@@ -211,9 +211,9 @@ class _UnsignedMessageFactory:
 
 
 @asynccontextmanager
-async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
+async def _membership_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     """Simulate nodes that monitor each other over a network without loss or delay."""
-    peers = [PeerId.of_public_key(bytes([number]) * 32) for number in range(8)]
+    peers = [PeerId.from_public_key(bytes([number]) * 32) for number in range(8)]
     nodes = {
         peer: Gossip(peer, _UnsignedMessageFactory(peer), 1, random.Random(number), 0.0, contacts=peers[:1])  # noqa: S311 - a seed
         for number, peer in enumerate(peers)
@@ -221,7 +221,7 @@ async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
     tick = Settings().tick
     now = 0.0
 
-    def pass_time(ticks: int) -> None:
+    def advance_time(ticks: int) -> None:
         nonlocal now
         for _ in range(ticks):
             now += tick
@@ -232,26 +232,26 @@ async def _membership(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
                     traffic.messages += 1
                     waiting += [(one.to, more) for more in nodes[one.to].receive(peer, one.message, now)]
 
-    pass_time(1000)
+    advance_time(1000)
     assert all(len(list(node.table)) == len(nodes) for node in nodes.values())
 
     async def run(count: int) -> None:
-        pass_time(count)
+        advance_time(count)
 
     yield run
 
 
 @asynccontextmanager
-async def _topic(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
+async def _topic_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     """Publish messages on one node and receive them on another, using only their cores."""
     quota = Quota({"topics": 10, "waiting bytes": 1 << 20})
     here, there = (
-        Topics(PeerId.of_public_key(bytes([number]) * 32), lambda: 7, lambda: None) for number in (1, 2)
+        Topics(PeerId.from_public_key(bytes([number]) * 32), lambda: 7, lambda: None) for number in (1, 2)
     )
     hold, other = here.join("news", quota), there.join("news", quota)
     box = Mailbox(10, quota, lambda: None)
     there.subscribe(other.topic, box)
-    here.wants(there.me, ["news"], 0.0)
+    here.set_peer_subscriptions(there.me, ["news"], 0.0)
 
     async def run(count: int) -> None:
         for _ in range(count):
@@ -265,12 +265,12 @@ async def _topic(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
 
 
 CASES: Final[dict[str, tuple[str, Case]]] = {
-    "message": ("a message, written and read", _message),
-    "call": ("a call, one after the other", _call),
-    "calls": ("a call over a socket, 200 in flight", _calls),
-    "process": ("a process in the table", _process),
-    "membership": ("a tick of eight nodes that watch each other", _membership),
-    "topic": ("a published message, two nodes", _topic),
-    "raft": ("a Raft entry, three members", _raft),
-    "log": ("a durable entry", _log),
+    "message": ("a message, written and read", _message_case),
+    "call": ("a call, one after the other", _call_case),
+    "calls": ("a call over a socket, 200 in flight", _concurrent_calls_case),
+    "process": ("a process in the table", _process_table_case),
+    "membership": ("a tick of eight nodes that watch each other", _membership_case),
+    "topic": ("a published message, two nodes", _topic_case),
+    "raft": ("a Raft entry, three members", _raft_case),
+    "log": ("a durable entry", _durable_log_case),
 }

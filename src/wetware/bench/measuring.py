@@ -22,17 +22,17 @@ from pathlib import Path
 from typing import TypeVar
 
 __all__ = [
+    "available_cpus",
     "children",
-    "disturbance",
-    "machine",
+    "cpu_time",
+    "load_warning",
+    "machine_info",
     "median",
-    "on_processors",
     "percentile",
-    "processor_time",
-    "processors",
+    "pinned_to_cpus",
     "ratio",
+    "run_interleaved",
     "run_interleaved_async",
-    "turns",
 ]
 
 T = TypeVar("T")
@@ -51,7 +51,7 @@ def ratio(ours: Sequence[float], theirs: Sequence[float]) -> float:
     return median([one / other for one, other in zip(ours, theirs, strict=True)])
 
 
-def turns(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
+def run_interleaved(ways: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
     """Run the variants interleaved, and return each one's results by round."""
     found: dict[str, list[T]] = {name: [] for name in ways}
     for name in _run_order(ways, rounds):
@@ -76,15 +76,15 @@ def _run_order(names: Iterable[str], rounds: int) -> Iterator[str]:
         yield from names[:: -1 if number % 2 else 1]
 
 
-def processors() -> list[int]:
+def available_cpus() -> list[int]:
     """Return the ids of the processors that this process may use."""
     return sorted(os.sched_getaffinity(0))
 
 
 @contextlib.contextmanager
-def on_processors(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
+def pinned_to_cpus(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
     """Restrict all threads of this process, and of `pids`, to this number of processors."""
-    usual = set(processors())
+    usual = set(available_cpus())
     try:
         _set_affinity([os.getpid(), *pids], set(sorted(usual)[:count]))
         yield
@@ -104,7 +104,7 @@ def children(pid: int) -> list[int]:
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
-def processor_time(pids: Iterable[int]) -> float:
+def cpu_time(pids: Iterable[int]) -> float:
     """Return the total CPU time of these processes in seconds, with nanosecond resolution."""
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # clock_getcpuclockid(3)
 
@@ -115,12 +115,12 @@ def is_compiled() -> bool:
     return not core.endswith(".py")
 
 
-def machine() -> dict[str, object]:
+def machine_info() -> dict[str, object]:
     """Return the conditions that the results depend on: the machine, its load, and software versions."""
     return {
         "time": datetime.now(UTC).isoformat(timespec="seconds"),
         "processor": _field(Path("/proc/cpuinfo"), "model name") or platform.machine(),
-        "processors": len(processors()),
+        "processors": len(available_cpus()),
         "memory": _field(Path("/proc/meminfo"), "MemTotal"),
         "system": f"{platform.system()} {platform.release()} {platform.machine()}",
         "load": round(os.getloadavg()[0], 2),
@@ -130,7 +130,7 @@ def machine() -> dict[str, object]:
     }
 
 
-def disturbance(facts: Mapping[str, object]) -> str:
+def load_warning(facts: Mapping[str, object]) -> str:
     """Return a warning if the machine was busy with other work, otherwise an empty string."""
     load, count = (float(str(facts[name])) for name in ("load", "processors"))
     if load < count / 4:

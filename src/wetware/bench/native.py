@@ -29,7 +29,7 @@ from wetware.wasm.limits import Limits
 if TYPE_CHECKING:
     from wetware.wasm.program import Program as Loaded
 
-__all__ = ["KERNELS", "against_native"]
+__all__ = ["KERNELS", "compare_with_native"]
 
 KERNELS: Final = {  # name: description, size for compiled languages, size for Python, minimal size
     "counting": ("counting loop", 300_000_000, 3_000_000, 1),
@@ -51,7 +51,7 @@ _NODE_VARIANTS: Final[dict[str, tuple[bool, Literal["shared", "process"]]]] = {
 _Variant = Callable[[str, int], Awaitable[tuple[float, str]]]
 
 
-async def against_native(folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
+async def compare_with_native(folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
     """Measure all programs of all languages against native code."""
     rounds, part = (2, 4) if quick else (7, 1)
     section = Section(
@@ -175,10 +175,10 @@ def _wasmtime_variant(guest: Path) -> _Variant:
                     ) from None
             return time.thread_time() - began, Path(out.name).read_text(encoding="utf-8").strip()
 
-    async def way(kernel: str, size: int) -> tuple[float, str]:
+    async def variant(kernel: str, size: int) -> tuple[float, str]:
         return await asyncio.to_thread(run, kernel, size)
 
-    return way
+    return variant
 
 
 async def _run_on_node(

@@ -28,7 +28,7 @@ from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 from wetware.errors import LocalError
 
-__all__ = ["Fleet", "StartedNode", "end", "started_nodes"]
+__all__ = ["Fleet", "StartedNode", "started_nodes", "stop_process"]
 
 _OBSERVED_NODE_SCRIPT: Final = """
 import sys
@@ -88,7 +88,7 @@ async def started_nodes(
                     stdout=PIPE,
                     stderr=DEVNULL,
                 )
-                stack.push_async_callback(end, process)
+                stack.push_async_callback(stop_process, process)
                 pids[await _peer(process)] = process.pid
             client = await stack.enter_async_context(
                 connect(
@@ -120,7 +120,7 @@ async def _peer(process: Process) -> str:
     return str(json.loads(line)["peer"])
 
 
-async def end(process: Process, number: int = signal.SIGTERM) -> None:
+async def stop_process(process: Process, number: int = signal.SIGTERM) -> None:
     """Stop a process of the measurement and wait for it. Kill it if it ignores the signal."""
     if process.returncode is None:
         # `Process.terminate` could reap the process before asyncio does, which causes a warning.

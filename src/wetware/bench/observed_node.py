@@ -61,12 +61,12 @@ class Observer:
         written = time.monotonic()
         while True:
             time.sleep(SAMPLE_INTERVAL_SECONDS)
-            self._look()
+            self._sample()
             if time.monotonic() > written + 1:
                 written = time.monotonic()
                 self._write()
 
-    def _look(self) -> None:
+    def _sample(self) -> None:
         threads = {thread.ident: thread for thread in threading.enumerate()}
         for ident, frame in sys._current_frames().items():  # noqa: SLF001 - documented for debugging
             thread = threads.get(ident)

@@ -9,8 +9,8 @@ from typing import Final
 
 from wetware.base.installing import install_command
 from wetware.bench.figures import render_svg
-from wetware.bench.measuring import disturbance
-from wetware.bench.results import Cell, Section, Table, shown
+from wetware.bench.measuring import load_warning
+from wetware.bench.results import Cell, Section, Table, format_cell
 
 __all__ = ["page"]
 
@@ -32,7 +32,7 @@ def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
         f"<style>{_STYLE}</style><h1>wetware: performance</h1>",
         _facts_table(machine),
     ]
-    if disturbed := disturbance(machine):
+    if disturbed := load_warning(machine):
         parts.append(_text(disturbed, "failed"))
     pictures = {id(chart): render_svg(chart) for section in sections for chart in section.charts}
     if None in pictures.values():
@@ -67,4 +67,4 @@ def _table(table: Table) -> str:
 
 def _cell(cell: Cell) -> str:
     kind = "" if isinstance(cell, str) else ' class="number"'
-    return f"<td{kind}>{escape(shown(cell))}"
+    return f"<td{kind}>{escape(format_cell(cell))}"

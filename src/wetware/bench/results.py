@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-__all__ = ["Cell", "Chart", "Section", "Table", "shown"]
+__all__ = ["Cell", "Chart", "Section", "Table", "format_cell"]
 
 Cell = str | float | None
 
@@ -66,7 +66,7 @@ class Section:
     failed: list[str] = field(default_factory=list)
 
 
-def shown(cell: Cell) -> str:
+def format_cell(cell: Cell) -> str:
     """Format a cell for display, with three significant digits."""
     if cell is None:
         return "-"

@@ -10,7 +10,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final, cast
 
-from wetware.bench.measuring import machine
+from wetware.bench.measuring import machine_info
 from wetware.bench.page import page
 from wetware.bench.results import Section
 from wetware.errors import WetwareError
@@ -19,7 +19,7 @@ __all__ = ["PARTS", "measure", "write"]
 
 PARTS: Final = {  # name: (module, function); the function receives a directory that all parts share
     "busy": ("wetware.bench.busy", "busy_workload"),
-    "native": ("wetware.bench.native", "against_native"),
+    "native": ("wetware.bench.native", "compare_with_native"),
     "contention": ("wetware.bench.contention", "contention"),
     "guard": ("wetware.bench.guard", "guard"),
 }
@@ -28,9 +28,9 @@ PARTS: Final = {  # name: (module, function); the function receives a directory 
 async def measure(names: Sequence[str], *, quick: bool, say: Callable[[str], None]) -> dict[str, object]:
     """Run these parts.
 
-    `say` is called with the progress. The result has `machine`, `quick` and `sections`.
+    `say` is called with the progress. The result has `machine_info`, `quick` and `sections`.
     """
-    facts, sections = machine(), []
+    facts, sections = machine_info(), []
     with tempfile.TemporaryDirectory() as folder:
         for name in names:
             module, function = PARTS[name]

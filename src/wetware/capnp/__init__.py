@@ -104,7 +104,7 @@ __all__ = [
     "write_file",
 ]
 
-_ELSEWHERE = {
+_LAZY_EXPORTS = {
     "CallCancelledError": "rpc.exceptions",
     "CallError": "rpc.exceptions",
     "Client": "client",
@@ -156,7 +156,7 @@ _ELSEWHERE = {
 
 
 def __getattr__(name: str) -> Any:
-    where = _ELSEWHERE.get(name)
+    where = _LAZY_EXPORTS.get(name)
     if where is None:
         raise AttributeError(f"module 'wetware.capnp' has no attribute {name!r}")
     found = globals()[name] = getattr(import_module(f"wetware.capnp.{where}"), name)

@@ -30,7 +30,7 @@ FORMATS: Final = {
 }
 """The `struct` format character of each data field type except Bool, by its name in annotations."""
 
-LISTS: Final = {
+LIST_TYPES: Final = {
     f"{name}List": getattr(listtypes, f"{name.upper()}_LIST")
     for name in (*FORMATS, "Void", "Bool", "Text", "Data", "Any", "Client")
     if name != "Enum"
@@ -106,7 +106,7 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
                 built,
                 instantiate(templates.write_any, at=at),
             )
-    values = {"at": at, "kind": type_ or LISTS[kind]}
+    values = {"at": at, "kind": type_ or LIST_TYPES[kind]}
     built = instantiate(templates.build_list, default=default, **values)
     return Accessors(
         instantiate(templates.read_list, default=default, **values),

@@ -19,7 +19,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-__all__ = ["Client", "at_once", "hook_of", "release", "set_server_hook"]
+__all__ = ["Client", "hook_of", "release", "set_server_hook", "unbatched"]
 
 C = TypeVar("C", bound="Client")
 
@@ -95,13 +95,13 @@ class _UnbatchedHook(hooks.Hook):
         self._hook = hook
 
     def send(self, interface_id: int, method_id: int, content: Any, hints: int = 0) -> hooks.Answer:
-        return self._hook.send(interface_id, method_id, content, hints | hooks.AT_ONCE)
+        return self._hook.send(interface_id, method_id, content, hints | hooks.FLUSH_IMMEDIATELY)
 
     def resolved(self) -> hooks.Hook:
         return self._hook.resolved()
 
 
-def at_once(client: C) -> C:
+def unbatched(client: C) -> C:
     """Return a client for the same object that writes each call immediately, not at the end of the turn.
 
     Use it to make a single call before a long computation: each call costs a separate write. Use it only for

@@ -65,12 +65,12 @@ def read_file(
     """
     opened: Any = file
     if isinstance(file, (str, PathLike)):
-        opened = open(file, "rb")  # noqa: PTH123, SIM115 - as above; `structs_of` closes it
+        opened = open(file, "rb")  # noqa: PTH123, SIM115 - as above; `iter_root_structs` closes it
     messages = packed_messages(opened, limits) if packed else plain_messages(opened, limits)
-    return structs_of(messages, kind, None if opened is file else opened)
+    return iter_root_structs(messages, kind, None if opened is file else opened)
 
 
-def structs_of(messages: Iterator[MessageReader], kind: type[R], close: Any) -> Iterator[R]:
+def iter_root_structs(messages: Iterator[MessageReader], kind: type[R], close: Any) -> Iterator[R]:
     """Yield the root of each message, then close the file."""
     try:
         for message in messages:
@@ -91,5 +91,5 @@ def packed_messages(file: Any, limits: Limits) -> Iterator[MessageReader]:
     framer = PackedFramer(limits)
     while data := file.read(CHUNK_BYTES):
         yield from framer.feed(data)
-    if framer.pending or not framer.at_word:
+    if framer.pending or not framer.at_word_boundary:
         raise DecodeError("the file ends in the middle of a message")

@@ -18,7 +18,7 @@ from wetware.capnp.client import Client as AnyClient
 from wetware.capnp.construction import make_fill_method
 from wetware.capnp.hooks import Context as CallContext
 from wetware.capnp.interfaces import client_methods, server_methods
-from wetware.capnp.members import Derived, declare, int64_fields, second_names
+from wetware.capnp.members import LazyClassAttribute, declare, field_aliases, int64_fields
 from wetware.capnp.pending import PendingCall
 from wetware.capnp.runtime import (
     AnyPipeline,
@@ -93,8 +93,8 @@ class StructReader(values.StructReader):
     __slots__ = ()
 
     _declared: ClassVar[dict[str, Any]] = {}
-    _second_names: Any = Derived(second_names)
-    _wide: Any = Derived(int64_fields)
+    _second_names: Any = LazyClassAttribute(field_aliases)
+    _wide: Any = LazyClassAttribute(int64_fields)
 
     def __init_subclass__(cls, size: tuple[int, int] = (0, 0), id: int | None = None) -> None:  # noqa: A002 - as in schemas
         super().__init_subclass__()
@@ -109,7 +109,7 @@ class StructBuilder(struct_builder.StructBuilder):
 
     __slots__ = ()
 
-    _fill: Any = Derived(make_fill_method)
+    _fill: Any = LazyClassAttribute(make_fill_method)
 
 
 class Client(AnyClient):
@@ -119,7 +119,7 @@ class Client(AnyClient):
 
     _declared: ClassVar[dict[str, Any]] = {}
     _interface_name: ClassVar[str]
-    METHODS: ClassVar[Any] = Derived(client_methods)
+    METHODS: ClassVar[Any] = LazyClassAttribute(client_methods)
 
     def __init_subclass__(cls, id: int | None = None, name: str = "") -> None:  # noqa: A002 - as in schemas
         super().__init_subclass__()
@@ -137,7 +137,7 @@ class Server(AnyServer):
 
     _client: ClassVar[type[AnyClient]] = Client
     _declared: ClassVar[dict[str, Any]] = {}
-    METHODS: ClassVar[Any] = Derived(server_methods)
+    METHODS: ClassVar[Any] = LazyClassAttribute(server_methods)
 
     def __init_subclass__(cls, client: type[AnyClient] | None = None) -> None:
         if client is not None:
@@ -205,8 +205,8 @@ if TYPE_CHECKING:
 else:
     at, has, init, pipelined, method = (
         members.Field,
-        members.Has,
-        members.Init,
-        members.Pipelined,
+        members.HasFieldProperty,
+        members.InitFieldMethod,
+        members.PipelinedField,
         interfaces.Method,
     )

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.message import MessageReader
 
 __all__ = [
-    "AT_ONCE",
+    "FLUSH_IMMEDIATELY",
     "LATER",
     "NO_PIPELINING",
     "Answer",
@@ -51,7 +51,7 @@ class Postponed:
 LATER: Final = Postponed()
 """A handler returns this value to indicate that it will answer the call later, with `finish`."""
 
-AT_ONCE = 2
+FLUSH_IMMEDIATELY = 2
 """A hint to `Hook.send`: write the call, and any other buffered messages, before `send` returns."""
 
 
@@ -125,8 +125,8 @@ class Hook:
             interface_id: the method's interface.
             method_id: the method's number in that interface.
             content: the params, which must not be modified afterwards.
-            hints: `NO_PIPELINING` if the results contain no capabilities to pipeline on. `AT_ONCE` if the
-                call should not wait to be batched with others.
+            hints: `NO_PIPELINING` if the results contain no capabilities to pipeline on. `FLUSH_IMMEDIATELY`
+                if the call should not wait to be batched with others.
         """
         raise NotImplementedError
 

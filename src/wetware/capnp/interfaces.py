@@ -16,7 +16,7 @@ from wetware.capnp.members import Member, resolve_name
 from wetware.capnp.runtime import MethodInfo, outcome
 from wetware.capnp.templates import instantiate
 from wetware.capnp.values import StructReader
-from wetware.capnp.wire.notation import camel
+from wetware.capnp.wire.notation import to_camel_case
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -75,7 +75,7 @@ class Method(Member):
         promise = self.promise()
         results = StructReader if promise is None else promise._results
         name = self.owner._interface_name
-        spelled = self.spelled or camel(self.name)
+        spelled = self.spelled or to_camel_case(self.name)
         return MethodInfo(self.owner._id, self.number, name, spelled, promise is None, self.params(), results)
 
 

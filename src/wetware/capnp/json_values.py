@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.capnp.client import Client
 from wetware.capnp.errors import DecodeError, EncodeError
-from wetware.capnp.values import StructReader, at_once, from_dict, items, spelled
+from wetware.capnp.values import StructReader, convert_with_limit, from_dict, items, schema_field_name
 from wetware.capnp.wire.enums import CapnpEnum
 from wetware.capnp.wire.lists import ListReader, ScalarList
 from wetware.capnp.wire.message_reader import AnyPointerReader
@@ -35,7 +35,7 @@ def to_json(struct: StructReader, *, indent: int | None = None) -> str:
         EncodeError: it contains a capability or an AnyPointer.
         DecodeError, MessageLimitError: as for `to_dict`.
     """
-    return json.dumps(at_once(struct, to_json_value), ensure_ascii=False, indent=indent)
+    return json.dumps(convert_with_limit(struct, to_json_value), ensure_ascii=False, indent=indent)
 
 
 def to_json_value(value: Any, *, wide: bool = False) -> Any:
@@ -43,7 +43,10 @@ def to_json_value(value: Any, *, wide: bool = False) -> Any:
     if isinstance(value, StructReader):
         kind = type(value)
         long: frozenset[str] = getattr(kind, "_wide", frozenset())
-        return {spelled(kind, name): to_json_value(inner, wide=name in long) for name, inner in items(value)}
+        return {
+            schema_field_name(kind, name): to_json_value(inner, wide=name in long)
+            for name, inner in items(value)
+        }
     if isinstance(value, ListReader):
         long_elements = isinstance(value, ScalarList) and value._t.code in "qQ"  # noqa: SLF001 - the wire layer's
         return [to_json_value(element, wide=long_elements) for element in value]

@@ -55,14 +55,14 @@ def load(path: str | PathLike[str], *, imports: Sequence[str | PathLike[str]] = 
         # Recreate all of them, because the modules refer to each other's classes.
         _sources.update(sources)
         for file_id, source in sources.items():
-            in_memory[file_id] = partial(_make, found[file_id], source)
+            in_memory[file_id] = partial(_exec_module, found[file_id], source)
     return in_memory[asked.id]()
 
 
 _sources: dict[int, str] = {}
 
 
-def _make(file: RequestedFile, source: str) -> ModuleType:
+def _exec_module(file: RequestedFile, source: str) -> ModuleType:
     """Execute a module's source, after registering the module under its file's id."""
     name = f"{module_name(file.filename)}_{file.id:x}"
     module = ModuleType(name)

@@ -19,7 +19,7 @@ from struct import calcsize
 from typing import TYPE_CHECKING, Any
 
 from wetware.capnp import templates
-from wetware.capnp.accessors import FORMATS, LISTS, accessors, member_accessors
+from wetware.capnp.accessors import FORMATS, LIST_TYPES, accessors, member_accessors
 from wetware.capnp.pending import Pipeline
 from wetware.capnp.runtime import AnyPipeline, list_of_enum, list_of_interface, list_of_struct
 from wetware.capnp.templates import instantiate
@@ -28,17 +28,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 __all__ = [
-    "Derived",
     "Field",
-    "Has",
-    "Init",
+    "HasFieldProperty",
+    "InitFieldMethod",
+    "LazyClassAttribute",
     "Member",
     "Nested",
-    "Pipelined",
+    "PipelinedField",
     "declare",
+    "discriminant_offset",
     "fields_of",
     "resolve_name",
-    "tag_at",
 ]
 
 
@@ -101,7 +101,7 @@ class Member:
         return kind, arguments.partition(",")[0].rstrip("]")
 
 
-class Derived:
+class LazyClassAttribute:
     """A class attribute that is computed on first access from a generated class's declarations.
 
     Generated classes that extend each other (interfaces) each need their own instance.
@@ -185,7 +185,7 @@ class Field(Member):
             return
         made = accessors(self.name, *self.kind(), self.offset, self.default)
         if self.tag is not None:
-            made = member_accessors(made, self.name, tag_at(self.owner), self.tag)
+            made = member_accessors(made, self.name, discriminant_offset(self.owner), self.tag)
         self.replace(self.owner, property(made.read, doc=self.doc))
         self.replace(self.owner.Builder, property(made.build, made.write, doc=self.doc))
 
@@ -216,7 +216,7 @@ def fields_of(owner: Any) -> dict[str, Field]:
     }
 
 
-def tag_at(owner: Any) -> int:
+def discriminant_offset(owner: Any) -> int:
     """Return the byte offset of the discriminant of a struct's union."""
     offset: int = owner._declared["which"].offset * 2
     return offset
@@ -227,7 +227,7 @@ def reader_of(cls: Any) -> Any:
     return cls if "_id" in vars(cls) else cls.__bases__[0]
 
 
-def second_names(cls: Any) -> frozenset[str]:
+def field_aliases(cls: Any) -> frozenset[str]:
     """Return the aliases of a struct's fields."""
     declared = reader_of(cls)._declared.items()
     return frozenset(name for name, one in declared if isinstance(one, Field) and one.name != name)
@@ -239,7 +239,7 @@ def int64_fields(cls: Any) -> frozenset[str]:
     return frozenset(name for name, one in fields if one.annotation()[0] in ("Int64", "UInt64"))
 
 
-class Has(Member):
+class HasFieldProperty(Member):
     """Tells whether a field is set, which distinguishes a null struct from one with default values."""
 
     def __init__(self, field: str) -> None:
@@ -251,11 +251,16 @@ class Has(Member):
         if field.tag is None:
             return property(instantiate(templates.has, at=field.offset * 8))
         return property(
-            instantiate(templates.has_member, at=field.offset * 8, tag_at=tag_at(self.owner), tag=field.tag)
+            instantiate(
+                templates.has_member,
+                at=field.offset * 8,
+                tag_at=discriminant_offset(self.owner),
+                tag=field.tag,
+            )
         )
 
 
-class Init(Member):
+class InitFieldMethod(Member):
     """The method that initializes a struct, list or group field and returns its builder."""
 
     def __init__(self, field: str) -> None:
@@ -267,25 +272,25 @@ class Init(Member):
         field = reader._declared[self.field]
         kind, type_ = field.kind()
         if kind == "Group":
-            data, pointers = extent(type_)
+            data, pointers = group_extent(type_)
             made = instantiate(templates.init_group, kind=type_.Builder, data=data, pointers=pointers)
         elif kind == "Struct":
             made = instantiate(templates.init_struct, at=field.offset * 8, kind=type_.Builder)
         else:
-            made = instantiate(templates.init_list, at=field.offset * 8, kind=type_ or LISTS[kind])
+            made = instantiate(templates.init_list, at=field.offset * 8, kind=type_ or LIST_TYPES[kind])
         if field.tag is not None:
             member = templates.init_member if kind in ("Group", "Struct") else templates.init_list_member
-            made = instantiate(member, init=made, tag_at=tag_at(reader), tag=field.tag)
+            made = instantiate(member, init=made, tag_at=discriminant_offset(reader), tag=field.tag)
         made.__name__ = self.name
         return made
 
 
-def extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
+def group_extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
     """Return the data and pointers that a group occupies, in the format of `runtime.reset`."""
     data: set[tuple[int, int]] = set()
     pointers: set[int] = set()
     if "which" in group._declared:
-        data.add((tag_at(group), 2))
+        data.add((discriminant_offset(group), 2))
     for field in fields_of(group).values():
         kind, type_ = field.annotation()
         if kind in FORMATS:
@@ -294,7 +299,7 @@ def extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
         elif kind == "Bool":
             data.add((field.offset >> 3, -(1 << (field.offset & 7))))
         elif kind == "Group":
-            more, further = extent(resolve_name(group, type_))
+            more, further = group_extent(resolve_name(group, type_))
             data.update(more)
             pointers.update(further)
         elif not kind.startswith("Void"):
@@ -302,7 +307,7 @@ def extent(group: Any) -> tuple[tuple[tuple[int, int], ...], tuple[int, ...]]:
     return tuple(sorted(data)), tuple(sorted(pointers))
 
 
-class Pipelined(Member):
+class PipelinedField(Member):
     """A capability in pending results, or a struct that contains capabilities.
 
     Args:

@@ -30,7 +30,7 @@ from wetware.capnp.wire.enums import CapnpEnum
 from wetware.capnp.wire.framing import frame
 from wetware.capnp.wire.lists import ListReader
 from wetware.capnp.wire.message_reader import EMPTY, AnyPointerReader, null_struct
-from wetware.capnp.wire.notation import camel, enumerant, joined, value_text
+from wetware.capnp.wire.notation import enumerant, join_truncated, to_camel_case, value_text
 from wetware.capnp.wire.segments import Limits
 from wetware.capnp.wire.struct_builder import StructBuilder
 from wetware.errors import LocalError
@@ -38,7 +38,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["StructReader", "at_once", "fill", "from_dict", "items", "spelled", "to_dict"]
+__all__ = ["StructReader", "convert_with_limit", "fill", "from_dict", "items", "schema_field_name", "to_dict"]
 
 R = TypeVar("R", bound="StructReader")
 T = TypeVar("T")
@@ -56,7 +56,9 @@ class StructReader(wire.StructReader):
 
     def __str__(self) -> str:
         kind = type(self)
-        return joined((f"{spelled(kind, name)} = {value_text(value)}" for name, value in items(self)), "()")
+        return join_truncated(
+            (f"{schema_field_name(kind, name)} = {value_text(value)}" for name, value in items(self)), "()"
+        )
 
     def __repr__(self) -> str:
         text = str(self)
@@ -84,7 +86,7 @@ class StructReader(wire.StructReader):
             apart = snapshot(self)
             if has_capabilities(apart):
                 raise LocalError(f"{type(self).__name__} holds capabilities, which cannot be pickled")
-        return unpickled, (type(self), bytes(message))
+        return unpickle_struct, (type(self), bytes(message))
 
     def to_dict(self) -> dict[str, Any]:
         """Return the struct as a dictionary (see the function `to_dict`)."""
@@ -96,7 +98,7 @@ class StructReader(wire.StructReader):
         return from_dict(cls, fields)
 
 
-def unpickled(kind: Any, data: bytes) -> Any:
+def unpickle_struct(kind: Any, data: bytes) -> Any:
     """Restore a struct from its pickled message."""
     found = kind.read(data, PICKLE_LIMITS)
     return copy_to_builder(kind, found) if issubclass(kind, StructBuilder) else found
@@ -162,13 +164,13 @@ def void_field_names(kind: type[StructReader]) -> frozenset[str]:
     found = {
         name for name in others if isinstance(getattr(kind, name), property) and getattr(null, name) is None
     }
-    return frozenset(found | {spelled(kind, name) for name in found})
+    return frozenset(found | {schema_field_name(kind, name) for name in found})
 
 
-def spelled(kind: type[StructReader], name: str) -> str:
+def schema_field_name(kind: type[StructReader], name: str) -> str:
     """Return a field's name in the schema."""
     known: dict[str, str] = getattr(kind, "_spelled", {})
-    return known.get(name) or camel(name)
+    return known.get(name) or to_camel_case(name)
 
 
 @cache_per_class
@@ -177,7 +179,7 @@ def python_names(kind: type[StructReader]) -> dict[str, str]:
     names = fields(kind)
     second: frozenset[str] = getattr(kind, "_second_names", frozenset())
     return {
-        **{spelled(kind, name): name for name in names},
+        **{schema_field_name(kind, name): name for name in names},
         **{name: name for name in second},
         **{name: name for name in names},
     }
@@ -233,7 +235,7 @@ def comparable_fields(struct: StructReader) -> dict[str, Any]:
     return found
 
 
-def at_once(struct: StructReader, convert: Callable[[StructReader], T]) -> T:
+def convert_with_limit(struct: StructReader, convert: Callable[[StructReader], T]) -> T:
     """Convert a struct and everything it points to, within a reduced traversal limit.
 
     Converting an honest message visits each word once, so the limit is based on the message's size. Without
@@ -262,15 +264,15 @@ def to_dict(struct: StructReader) -> dict[str, Any]:
         DecodeError: the message is corrupt.
         MessageLimitError: the dictionary would be many times as large as the message.
     """
-    return at_once(struct, plain)
+    return convert_with_limit(struct, to_plain_value)
 
 
-def plain(value: Any) -> Any:
+def to_plain_value(value: Any) -> Any:
     """Convert a field's value for `to_dict`."""
     if isinstance(value, StructReader):
-        return {name: plain(inner) for name, inner in items(value)}
+        return {name: to_plain_value(inner) for name, inner in items(value)}
     if isinstance(value, ListReader):
-        return [plain(element) for element in value]
+        return [to_plain_value(element) for element in value]
     if isinstance(value, memoryview):
         return bytes(value)
     if isinstance(value, CapnpEnum):
@@ -379,7 +381,7 @@ def write_converted(value: Any, write: Callable[[Any], object], read: Callable[[
             raise refusal("a Bool" if isinstance(kept, bool) else "a field that is not a Bool", value)
 
 
-def whole(value: float) -> int:
+def float_to_int(value: float) -> int:
     """Convert an integral float to an int, or raise `ValueError`."""
     if not value.is_integer():
         raise ValueError
@@ -388,7 +390,7 @@ def whole(value: float) -> int:
 
 CONVERSIONS: dict[type, tuple[Callable[[Any], Any], ...]] = {
     str: (int, float),
-    float: (whole,),
+    float: (float_to_int,),
     list: (bytes,),
     tuple: (bytes,),
 }

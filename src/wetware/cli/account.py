@@ -12,9 +12,9 @@ import click
 from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
-from wetware.cli.results import Block, Fields, Shortened, Table, Text, counted
+from wetware.cli.results import AbbreviatedCell, Block, Fields, Table, Text, pluralize
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ def whoami(*, id_only: bool, **options: Any) -> Report:
         me = str(account_key().peer)
         return Report([Text(me)], {"id": me})
 
-    async def ask() -> Report:
+    async def query() -> Report:
         async with connected(**options) as client:
             entry, node = (
                 _account_fields((await accounts_of(client.session).whoami()).account),
@@ -106,7 +106,7 @@ def whoami(*, id_only: bool, **options: Any) -> Report:
         rows += [(resource, _usage_text(entry, resource)) for resource in _RESOURCES]
         return Report([Fields([row for row in rows if row[1]])], {**entry, "node": node})
 
-    return asyncio.run(ask())
+    return asyncio.run(query())
 
 
 class _Commands(LazyGroup):
@@ -135,18 +135,18 @@ def ls(*, on: str | None, **options: Any) -> Report:
     """
     from wetware.cli.fleet import fleet
 
-    async def ask() -> list[dict[str, Any]]:
+    async def query() -> list[dict[str, Any]]:
         if on is None:  # which works without the grants `view` and `exec`
             async with connected(**options) as client:
                 return [*map(_account_fields, (await accounts_of(client.session).list()).accounts)]
         async with fleet(**options) as cluster:
-            node = await cluster.node(cluster.chosen([on], [])[0])
+            node = await cluster.node(cluster.select_nodes([on], [])[0])
             return [*map(_account_fields, (await accounts_of(node.session).list()).accounts)]
 
-    entries = asyncio.run(ask())
+    entries = asyncio.run(query())
     rows = [
         (
-            Shortened(entry["id"], f"…{entry['id'][-8:]}"),
+            AbbreviatedCell(entry["id"], f"…{entry['id'][-8:]}"),
             entry["name"],
             _grants_text(entry),
             *(_usage_text(entry, resource) for resource in _RESOURCES),
@@ -193,11 +193,11 @@ def purge(*, who: str, yes: bool, **options: Any) -> Report:
             await accounts_of(cluster.client.session).purge(id=target)
             others = [row for row in cluster.rows if row != cluster.here]
 
-            async def ask(node: Any) -> None:
+            async def query(node: Any) -> None:
                 await accounts_of(node.session).purge(id=target)
 
-            done, failed = await cluster.ask_all(others, ask)
-        lines = [f"purged {target} on {counted(len(done) + 1, 'node', 'nodes')}"]
+            done, failed = await cluster.query_all(others, query)
+        lines = [f"purged {target} on {pluralize(len(done) + 1, 'node', 'nodes')}"]
         lines += [f"not purged on {each.row.peer}: {each.why}; run the command again" for each in failed]
         lines.append("nodes that are stopped now keep its blobs: run the command again once they are back")
         fields: dict[str, object] = {

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "COMMANDS",
-    "JSON",
+    "JSON_FLAG_KEY",
     "LazyGroup",
     "app",
     "as_command_error",
@@ -37,7 +37,7 @@ __all__ = [
     "run_command_line",
 ]
 
-JSON = "wetware.json"  # key in `Context.meta`: whether to print the result as JSON
+JSON_FLAG_KEY = "wetware.json"  # key in `Context.meta`: whether to print the result as JSON
 
 # command name -> (module, variable in that module, summary for `ww --help`)
 COMMANDS = {
@@ -76,7 +76,7 @@ COMMANDS = {
     "help": ("wetware.cli.help", "help_", "Show the help of a command."),
 }
 
-TOPICS = {
+HELP_SECTIONS = {
     "Programs": ("run", "new", "build", "inspect", "session", "mcp"),
     "Nodes and clusters": ("start", "stop", "ls", "cluster", "ui", "doctor", "bench"),
     "Processes": ("ps", "top", "logs", "kill", "pause", "resume", "wait"),
@@ -130,11 +130,13 @@ class LazyGroup(click.Group):
             if isinstance(problem, click.UsageError) and problem.ctx is None and ctx.invoked_subcommand:
                 # click's parser sets no context
                 problem.ctx = click.Context(self, ctx, ctx.invoked_subcommand)
-            raise click.exceptions.Exit(report(problem, as_json=ctx.meta.get(JSON, False))) from problem
+            raise click.exceptions.Exit(
+                report(problem, as_json=ctx.meta.get(JSON_FLAG_KEY, False))
+            ) from problem
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002  # click's
         """Write the command list from the table, without importing any command."""
-        topics = TOPICS if self.table is COMMANDS else {"Commands": tuple(self.table)}
+        topics = HELP_SECTIONS if self.table is COMMANDS else {"Commands": tuple(self.table)}
         width = max(map(len, self.table))  # the same in all sections, so that the descriptions line up
         for title, names in topics.items():
             with formatter.section(title):
@@ -185,12 +187,12 @@ def show_result(ctx: click.Context, result: Result) -> int:
     """Print a command's result and return its exit code."""
     from wetware.cli.render import show
 
-    show(result, as_json=ctx.meta.get(JSON, False))
+    show(result, as_json=ctx.meta.get(JSON_FLAG_KEY, False))
     return result.exit_code
 
 
 def _set_json_output(ctx: click.Context, _parameter: click.Parameter, value: bool) -> None:
-    ctx.meta[JSON] = value
+    ctx.meta[JSON_FLAG_KEY] = value
 
 
 json_option = click.option(
@@ -255,7 +257,7 @@ def as_command_error(problem: Exception) -> CommandError:
         return CommandError(f"{name}{problem.strerror or problem}")
     if isinstance(problem, WetwareError) and not isinstance(problem, InternalError):
         from wetware.capnp.rpc.exceptions import UnimplementedError
-        from wetware.spawn.node_age import UPGRADE_HINT
+        from wetware.spawn.old_nodes import UPGRADE_HINT
 
         # A known interface that lacks a method is an older version; a wrong interface is not.
         if isinstance(problem, UnimplementedError) and "the interface has no method" in str(problem):

@@ -14,8 +14,8 @@ import click
 from wetware.base.units import format_duration
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
 from wetware.cli.render import note
 from wetware.cli.results import Block, Table, Text
 
@@ -23,38 +23,38 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
     from wetware.cluster_client import ClusterClient
-    from wetware.leashes.approvals.question import Question, Source
+    from wetware.leashes.approvals.question import ApprovalSource, Question
 
-__all__ = ["AnswerResult", "OpenQuestions", "approve", "of_cluster", "open_approval_sources"]
+__all__ = ["AnswerResult", "PendingApprovals", "approve", "cluster_approval_source", "open_approval_sources"]
 
 _YES_OR_NO = {"yes": True, "y": True, "no": False, "n": False}
 
 
 @contextlib.asynccontextmanager
-async def open_approval_sources(**options: Any) -> AsyncIterator[Source]:
+async def open_approval_sources(**options: Any) -> AsyncIterator[ApprovalSource]:
     """Yield this user's approval requests, from local programs and from the cluster if there is one.
 
     An unreachable cluster is an error only if its nodes were named, by `--peer` or the environment.
     """
-    from wetware.cluster.environment import usual_peers
+    from wetware.cluster.environment import default_peers
     from wetware.cluster.net.dialer import UnreachableError
-    from wetware.leashes.approvals.doors import Doors
-    from wetware.leashes.approvals.sources import Several
+    from wetware.leashes.approvals.control_sockets import ControlConnections
+    from wetware.leashes.approvals.sources import MergedSource
 
     async with contextlib.AsyncExitStack() as stack:
-        found = await (await stack.enter_async_context(Doors())).look()
-        sources: dict[str, Source] = {name: door.questions for name, door in found.items()}
+        found = await (await stack.enter_async_context(ControlConnections())).rescan()
+        sources: dict[str, ApprovalSource] = {name: door.questions for name, door in found.items()}
         try:
             client = await stack.enter_async_context(connected(reconnect=True, **options))
         except UnreachableError:
-            if options["peers"] or usual_peers():
+            if options["peers"] or default_peers():
                 raise
         else:
-            sources["the cluster"] = of_cluster(client)
-        yield Several(lambda: sources)
+            sources["the cluster"] = cluster_approval_source(client)
+        yield MergedSource(lambda: sources)
 
 
-def of_cluster(client: ClusterClient) -> Source:
+def cluster_approval_source(client: ClusterClient) -> ApprovalSource:
     """Return the source of the cluster's approval requests for this account."""
     from wetware.capnp.rpc.exceptions import UnimplementedError
     from wetware.leashes.approvals.server import QUESTIONS, RemoteQuestions
@@ -70,7 +70,7 @@ def of_cluster(client: ClusterClient) -> Source:
 
 
 @dataclass(frozen=True, slots=True)
-class OpenQuestions:
+class PendingApprovals:
     """The pending approval requests, oldest first."""
 
     questions: Sequence[Question]
@@ -139,7 +139,7 @@ class AnswerResult:
 @json_option
 def approve(
     *, question: str | None, answer: str | None, reason: str | None, **options: Any
-) -> OpenQuestions | AnswerResult:
+) -> PendingApprovals | AnswerResult:
     """List pending approval requests from programs, or answer the request with the id QUESTION.
 
     ANSWER is yes, no, a JSON value, or any other text. A call that a leash is holding proceeds only on yes;
@@ -153,13 +153,13 @@ def approve(
 
 async def _approve(
     name: str | None, answer: str | None, reason: str | None, options: dict[str, Any]
-) -> OpenQuestions | AnswerResult:
+) -> PendingApprovals | AnswerResult:
     async with open_approval_sources(**options) as source:
         questions = await source.list()
         for text in source.silent:
             note(f"could not list approval requests: {text}")
         if name is None or answer is None:
-            return OpenQuestions(questions, time.time())
+            return PendingApprovals(questions, time.time())
         found = [each for each in questions if each.id.startswith(name)]
         value = _build_answer(found[0], answer, reason) if len(found) == 1 else None
         if len(found) != 1 or not await source.answer(found[0].id, value):

@@ -65,7 +65,7 @@ class BackgroundNode:
         os.write(self._ready_fd, json.dumps(facts).encode())
         os.close(self._ready_fd)
 
-    def written(self) -> None:
+    def rotate_log_if_full(self) -> None:
         """Rotate the log file if it is full. Called after each line."""
         if self._log is not None:
             self._log.rotate()

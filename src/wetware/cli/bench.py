@@ -46,19 +46,19 @@ class BenchResult:
 
     def blocks(self) -> Sequence[Block]:
         """Return the tables."""
-        from wetware.bench.measuring import disturbance
-        from wetware.bench.results import shown
+        from wetware.bench.measuring import load_warning
+        from wetware.bench.results import format_cell
 
         blocks: list[Block] = []
         for section in self.sections:
             for table in section.tables:
-                rows = [[shown(cell) for cell in row] for row in table.rows]
+                rows = [[format_cell(cell) for cell in row] for row in table.rows]
                 blocks.append(Table(table.title, table.columns, rows))
             notes = [f"failed: {what}" for what in section.failed]
             notes += [f"skipped: {what}" for what in section.left_out]
             if notes:
                 blocks.append(Text("\n".join(notes)))
-        disturbed = disturbance(cast("dict[str, object]", self.study["machine"]))
+        disturbed = load_warning(cast("dict[str, object]", self.study["machine"]))
         return [*blocks, Text("\n".join(filter(None, [disturbed, f"report: {self.page}"])))]
 
     def to_json(self) -> dict[str, object]:

@@ -18,18 +18,18 @@ from wetware.base.units import format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
+from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options
 from wetware.cli.progress import Progress
 from wetware.cli.removal import Removal
-from wetware.cli.results import Block, Silent, Table, Text, counted
+from wetware.cli.results import Block, SilentResult, Table, Text, pluralize
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.cli.fleet import Fleet
     from wetware.cli.nodes import NodeRow
-    from wetware.client.sending_once import Told
+    from wetware.client.blob_distributor import ProgressCallback
     from wetware.schema.blobs_capnp import Blob
     from wetware.services.blobs.client import Blobs
     from wetware.services.blobs.core.blob_cid import BlobCid
@@ -92,7 +92,7 @@ async def _blob_stores(
     from wetware.cli.fleet import fleet
 
     async with fleet(**options) as cluster:
-        rows = cluster.chosen(nodes, []) if nodes or everywhere else [cluster.here]
+        rows = cluster.select_nodes(nodes, []) if nodes or everywhere else [cluster.here]
         rows.sort(key=lambda row: row != cluster.here)
         yield [await _open_blob_store(cluster, row) for row in rows]
 
@@ -168,7 +168,7 @@ def put(
 
     Only missing data is uploaded, and only once: other nodes fetch it from the first one.
     """
-    from wetware.client.sending_once import SendingOnce
+    from wetware.client.blob_distributor import BlobDistributor
     from wetware.services.blobs.local_files import scan_in_thread
 
     if not path.exists():
@@ -186,9 +186,9 @@ def put(
 
             local = await scan_in_thread(path, hashed)
         async with _blob_stores(nodes, everywhere, options) as reached:
-            once = SendingOnce()
+            once = BlobDistributor()
 
-            async def keep(blobs: Blobs, from_here: bool, told: Told) -> None:
+            async def store_blob(blobs: Blobs, from_here: bool, told: ProgressCallback) -> None:
                 if from_here:
                     await blobs.send(local, name=called, told=told)
                 else:
@@ -196,7 +196,9 @@ def put(
 
             where = reached[0][0] if len(reached) == 1 else f"{len(reached)} nodes"
             with Progress(f"sending {called} to {where}") as told:
-                await asyncio.gather(*(once.to(partial(keep, blobs), told) for _, blobs in reached))
+                await asyncio.gather(
+                    *(once.send_to(partial(store_blob, blobs), told) for _, blobs in reached)
+                )
             return StoredBlob(str(local.cid), local.manifest.size, [node for node, _ in reached])
 
     return asyncio.run(send())
@@ -221,13 +223,13 @@ def _estimate_size(path: Path) -> int:
 def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **options: Any) -> StoredBlob:
     """Pin BLOB on nodes until it is removed. Nodes that lack it fetch it from other nodes."""
 
-    async def keep() -> StoredBlob:
+    async def store_blob() -> StoredBlob:
         from wetware.cli.fleet import fleet
 
         async with fleet(**options) as cluster:
             _, here = await _open_blob_store(cluster, cluster.here)
             cid = await _resolve_blob(blob, here)
-            rows = cluster.chosen(nodes, []) if nodes or everywhere else [cluster.here]
+            rows = cluster.select_nodes(nodes, []) if nodes or everywhere else [cluster.here]
             reached = [await _open_blob_store(cluster, row) for row in rows]
             called = name or (blob if blob != str(cid) else "")
             with Progress(f"pinning {blob[:20]} on {len(rows)} nodes") as told:
@@ -236,11 +238,11 @@ def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **opt
                 )
             return StoredBlob(str(cid), None, [node for node, _ in reached])
 
-    return asyncio.run(keep())
+    return asyncio.run(store_blob())
 
 
 @dataclass(frozen=True, slots=True)
-class DownloadedBlob(Silent):
+class DownloadedBlob(SilentResult):
     """A blob that was downloaded to this machine."""
 
     cid: str
@@ -311,7 +313,7 @@ class BlobList:
         rows = []
         for row in sorted(self.rows, key=lambda row: -row.used):
             cid = str(BlobCid(bytes(row.cid)))
-            what = counted(row.files, "file", "files") if row.directory else "file"
+            what = pluralize(row.files, "file", "files") if row.directory else "file"
             used = time.strftime("%Y-%m-%d %H:%M", time.localtime(row.used / 1000))
             rows.append((cid, row.name, format_size(row.size), what, "yes" if row.pinned else "no", used))
         return [Table("blobs", ("cid", "name", "size", "what", "pinned", "used"), rows)]
@@ -343,11 +345,11 @@ class BlobList:
 def ls(*, on: str | None, **options: Any) -> BlobList:
     """List the blobs on a node. Unpinned blobs are evicted when the node needs space."""
 
-    async def ask() -> list[Blob]:
+    async def query() -> list[Blob]:
         async with _blob_stores([on] if on else [], False, options) as [(_, blobs)]:
             return await blobs.list()
 
-    return BlobList(asyncio.run(ask()))
+    return BlobList(asyncio.run(query()))
 
 
 class RemovedBlobs(Removal):

@@ -18,7 +18,7 @@ from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.results import Block, Fields, Table
 from wetware.cli.toolchains import C_SUFFIXES, compile_c, compile_go, compile_zig
-from wetware.cli.waiting import Waiting
+from wetware.cli.waiting import WaitIndicator
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -137,7 +137,7 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
     elif find_links:
         raise click.UsageError(f"--find-links is for Python programs, and {source} is {found.language}")
     else:
-        with Waiting() as waiting:
+        with WaitIndicator() as waiting:
             message = f"compiling {found.name} ({found.language}); the first build is the slowest"
             waiting.begin(message, after=1.0)
             content = _compile(found)

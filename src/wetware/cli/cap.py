@@ -11,8 +11,8 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.completing import complete_node
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Fields, Table
 
@@ -57,7 +57,7 @@ async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store
             yield store_of(client.session)
     else:
         async with fleet(**options) as cluster:
-            yield (await cluster.node(cluster.chosen([on], [])[0])).cap_store
+            yield (await cluster.node(cluster.select_nodes([on], [])[0])).cap_store
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,11 +93,11 @@ def ls(*, prefix: str, on: str | None, **options: Any) -> CapabilityList:
     A capability is shown as `lost` if its provider has disconnected.
     """
 
-    async def ask() -> list[Entry]:
+    async def query() -> list[Entry]:
         async with _store(on, options) as store:
             return await store.list(prefix)
 
-    return CapabilityList(asyncio.run(ask()))
+    return CapabilityList(asyncio.run(query()))
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,22 +137,22 @@ def get(*, name: str, on: str | None, **options: Any) -> CapabilityStatus:
     disconnected (`lost`) or does not respond within --timeout (`silent`).
     """
 
-    async def ask() -> str:
+    async def query() -> str:
         from wetware.errors import BrokenError
-        from wetware.services.capstore.liveness import answers
+        from wetware.services.capstore.liveness import is_alive
 
         async with _store(on, options) as store:
             if not any(entry.name == name for entry in await store.list(name)):
                 return "missing"
             try:
                 async with asyncio.timeout(options["timeout"]):
-                    return "live" if await answers(await store.get(name)) else "lost"
+                    return "live" if await is_alive(await store.get(name)) else "lost"
             except BrokenError:
                 return "lost"
             except TimeoutError:
                 return "silent"
 
-    return CapabilityStatus(name, asyncio.run(ask()))
+    return CapabilityStatus(name, asyncio.run(query()))
 
 
 class DeletedCapabilities(Removal):

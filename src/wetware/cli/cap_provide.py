@@ -17,10 +17,10 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.interrupts import interruptible
-from wetware.cli.joining import client_options, connected
 from wetware.cli.network import network_options, pop_network_options
-from wetware.cli.results import Silent
+from wetware.cli.results import SilentResult
 
 if TYPE_CHECKING:
     from wetware.cli.interrupts import Interrupts
@@ -34,7 +34,7 @@ POLL_INTERVAL_SECONDS: Final = 1.0
 
 
 @dataclass(frozen=True, slots=True)
-class ProvideResult(Silent):
+class ProvideResult(SilentResult):
     """A capability that was provided until the command was stopped."""
 
     name: str

@@ -19,13 +19,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Literal
 
-from wetware.cli.cluster_checks import CLUSTER_CHECKS, Survey
+from wetware.cli.cluster_checks import CLUSTER_CHECKS, ClusterCheckRunner
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["CHECKS", "Finding", "Outcome", "State", "examine"]
+__all__ = ["CHECKS", "Finding", "Outcome", "State", "run_check"]
 
 State = Literal["ok", "missing", "wrong"]
 Outcome = tuple[State, str, str]
@@ -55,14 +55,14 @@ class Finding:
     todo: str = ""
 
 
-def examine(what: str, survey: Survey | None = None) -> Finding:
+def run_check(what: str, survey: ClusterCheckRunner | None = None) -> Finding:
     """Run the named check, and report any error as a finding.
 
     Cluster checks get their result from `survey`.
     """
     try:
         check = CHECKS[what]
-        state, found, todo = check() if check else (survey or Survey()).outcomes[what]
+        state, found, todo = check() if check else (survey or ClusterCheckRunner()).outcomes[what]
     except (WetwareError, OSError, ImportError) as problem:
         return Finding(what, "wrong", str(problem))
     return Finding(what, state, found, todo)
@@ -193,9 +193,9 @@ def _check_clock() -> Outcome:
 
 
 def _check_open_files() -> Outcome:
-    from wetware.cli.loop_errors import raise_open_files
+    from wetware.cli.loop_errors import raise_open_file_limit
 
-    allowed = raise_open_files()
+    allowed = raise_open_file_limit()
     if 0 < allowed < MIN_OPEN_FILES:
         return "wrong", f"a node may open {allowed} files", f"ulimit -Hn {MIN_OPEN_FILES * 64}, as root"
     return "ok", f"a node may open {allowed or 'any number of'} files", ""

@@ -15,15 +15,15 @@ if TYPE_CHECKING:
     from wetware.cli.checks import Outcome
     from wetware.cli.health import ClusterHealth
 
-__all__ = ["CLUSTER_CHECKS", "Survey"]
+__all__ = ["CLUSTER_CHECKS", "ClusterCheckRunner"]
 
 MAX_CLOCK_SKEW_SECONDS: Final = 2.0
 TIMEOUT_SECONDS: Final = 15.0
-_STUCK: Final = ("crash_loop", "unavailable", "blocked", "overdue_schedule")
+_BLOCKING_PROBLEM_KINDS: Final = ("crash_loop", "unavailable", "blocked", "overdue_schedule")
 """The kinds of problems that fail the check. A healthy cluster also has failed jobs and open approvals."""
 
 
-async def _store(health: ClusterHealth) -> Outcome:
+async def _check_store(health: ClusterHealth) -> Outcome:
     status = await health.store()
     if problems := health.store_problems(status):
         return "wrong", "; ".join(each["detail"] for each in problems), "ww kv status"
@@ -35,7 +35,7 @@ def _require_view(health: ClusterHealth) -> None:
         raise LocalError("this account needs the grant 'view' to list the nodes")
 
 
-async def _clocks(health: ClusterHealth) -> Outcome:
+async def _check_clocks(health: ClusterHealth) -> Outcome:
     _require_view(health)
     # Clients compute due times too, so this machine's clock is compared as well.
     offsets = {health.name(peer): bounds for peer, bounds in (await health.clock_offsets()).items()}
@@ -54,7 +54,7 @@ async def _clocks(health: ClusterHealth) -> Outcome:
     return "ok", f"the clocks agree within {MAX_CLOCK_SKEW_SECONDS:g} s", ""
 
 
-async def _versions(health: ClusterHealth) -> Outcome:
+async def _check_versions(health: ClusterHealth) -> Outcome:
     _require_view(health)
     nodes = defaultdict(list)
     for row in health.fleet.rows:
@@ -65,11 +65,11 @@ async def _versions(health: ClusterHealth) -> Outcome:
     return "missing", found, "upgrade the older nodes"
 
 
-async def _work(health: ClusterHealth) -> Outcome:
+async def _check_work(health: ClusterHealth) -> Outcome:
     stuck, others = [], []
     for each in (await health.work())["rows"]:
         title = f"{each['title']}, account {each['owner']}" if each["owner"] else each["title"]
-        if each["kind"] in _STUCK:
+        if each["kind"] in _BLOCKING_PROBLEM_KINDS:
             stuck.append(f"{title} ({each['detail']})")
         else:
             others.append(title)
@@ -78,14 +78,14 @@ async def _work(health: ClusterHealth) -> Outcome:
 
 
 CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] = {
-    "store": _store,
-    "node clocks": _clocks,
-    "node versions": _versions,
-    "work": _work,
+    "store": _check_store,
+    "node clocks": _check_clocks,
+    "node versions": _check_versions,
+    "work": _check_work,
 }
 
 
-class Survey:
+class ClusterCheckRunner:
     """Runs all `CLUSTER_CHECKS` over one connection, when the first outcome is needed.
 
     Args:
@@ -98,10 +98,10 @@ class Survey:
     @cached_property
     def outcomes(self) -> dict[str, Outcome]:
         """The outcome of each check."""
-        from wetware.cluster.environment import usual_namespace
+        from wetware.cluster.environment import default_namespace
         from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
-        ns = self._options.get("ns") or usual_namespace()
+        ns = self._options.get("ns") or default_namespace()
         if not self._options["peers"]:
             running = sorted({entry.ns for entry in RuntimeDirectory().entries()})
             if ns not in running:
@@ -111,9 +111,9 @@ class Survey:
         return asyncio.run(self._check(ns))
 
     async def _check(self, ns: str) -> dict[str, Outcome]:
+        from wetware.cli.connection_options import connected
         from wetware.cli.fleet import Fleet
         from wetware.cli.health import ClusterHealth
-        from wetware.cli.joining import connected
 
         outcomes: dict[str, Outcome] = {}
         try:

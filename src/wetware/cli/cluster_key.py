@@ -11,9 +11,9 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, cluster_key_option, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, cluster_key_option, connected
-from wetware.cli.results import Block, Text, counted
+from wetware.cli.results import Block, Text, pluralize
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -141,7 +141,7 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
     """Read one or more cluster keys from stdin and save them."""
     import sys
 
-    from wetware.base.text import decoded, lines_of
+    from wetware.base.text import decoded, numbered_lines
     from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
     from wetware.cluster.keys.key_paths import save_ring
 
@@ -149,7 +149,7 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
         raise click.UsageError(
             "cannot read the key from a terminal; pipe it in: ww cluster key import < FILE"
         )
-    said = lines_of(decoded(sys.stdin.buffer.read(65_536), "stdin"))
+    said = numbered_lines(decoded(sys.stdin.buffer.read(65_536), "stdin"))
     ring = KeyRing([ClusterKey.parse(line) for _, line in said])
     path = _key_path(cluster_key)
     if not save_ring(path, ring, replace=replace):
@@ -228,7 +228,7 @@ def _check_secrets(dropped: Sequence[ClusterKey], options: dict[str, Any]) -> bo
         ) from None
     if needing:
         raise CommandError(
-            f"the old key is still needed by {counted(needing, 'secret', 'secrets')}",
+            f"the old key is still needed by {pluralize(needing, 'secret', 'secrets')}",
             hint="nodes re-encrypt secrets within seconds of `rotate --use`; if not, see their logs. --force "
             "drops the key anyway, which makes those secrets unreadable",
         )

@@ -22,14 +22,14 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from wetware.cli.app import json_option
-from wetware.cli.carried_directories import CarriedDirectories
+from wetware.cli.attach import announce_site, drain, feed, follow, kill
 from wetware.cli.cluster_run_results import DetachedProcesses, ExitedProcesses
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
+from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.following import announce_site, drain, feed, follow, kill
 from wetware.cli.interrupts import SIGNALS, Interrupts, interruptible
-from wetware.cli.joining import client_options
+from wetware.cli.node_selection import choose_nodes
 from wetware.cli.nodes import where_option
 from wetware.cli.options import (
     GRANT,
@@ -41,9 +41,9 @@ from wetware.cli.options import (
     pop_environment_options,
     stdin_option,
 )
-from wetware.cli.placing import choose_nodes
 from wetware.cli.script_packages import with_packages
 from wetware.cli.serving import pop_serving_options, serving_options
+from wetware.cli.uploaded_directories import UploadedDirectories
 from wetware.errors import LimitError
 from wetware.process.reasons import NodeLost
 
@@ -185,7 +185,7 @@ class _RunOptions:
         self.arguments: tuple[str, ...] = given.pop("arguments")
         self.environment: dict[str, str] = pop_environment_options(given)
         self.volumes: tuple[VolumeGrant, ...] = given.pop("volumes")
-        self.directories = CarriedDirectories(given.pop("directories"))
+        self.directories = UploadedDirectories(given.pop("directories"))
         self.original: bool = given.pop("original")
         self.granted: str | None = given.pop("granted") or ("all" if self.original else None)
         self.cap_store: bool = given.pop("cap_store") or self.original
@@ -209,8 +209,8 @@ class _RunOptions:
         Raises:
             CommandError: the file does not exist, or is not a program.
         """
-        from wetware.cli.kept_program import cid_of
         from wetware.cli.loading import INSPECT_HINT, loading
+        from wetware.cli.program_by_cid import cid_of
         from wetware.cli.run import read_program
         from wetware.services.blobs.program_source import ProgramSource
         from wetware.wasm.loading.loader import program_bytes
@@ -233,7 +233,7 @@ async def _run(
     interrupts: Interrupts,
 ) -> ExitedProcesses | DetachedProcesses:
     from wetware.cli.fleet import fleet
-    from wetware.cli.kept_program import find_cache_with_program
+    from wetware.cli.program_by_cid import find_cache_with_program
     from wetware.wasm.loading.cid import Cid
 
     program = await job.program()
@@ -242,7 +242,7 @@ async def _run(
         if isinstance(program, Cid):
             await find_cache_with_program(cluster, program)
         await job.directories.read()
-        missing = await job.directories.missing(cluster, job.volumes) if on is None else None
+        missing = await job.directories.missing_fractions(cluster, job.volumes) if on is None else None
         rows = choose_nodes(cluster, on, spread, where, missing)
         started = time.perf_counter()
         processes = await _spawn_all(cluster, rows, job, program)
@@ -268,7 +268,9 @@ async def _run(
             interrupts.patience += DRAIN_GRACE_SECONDS
         several = len(processes) > 1
 
-        async def until_end(process: RemoteProcess, row: NodeRow) -> tuple[str, NodeRow, float, ExitReason]:
+        async def follow_until_exit(
+            process: RemoteProcess, row: NodeRow
+        ) -> tuple[str, NodeRow, float, ExitReason]:
             label = f"{process.pid}@{cluster.short[row.peer]}: " if several else ""
             reason = await follow(process, label, raw=job.raw)
             if isinstance(reason, NodeLost) and process.node.through and entry.is_closed:
@@ -278,7 +280,7 @@ async def _run(
         feeding = feed(processes) if job.stdin else None
         try:
             ends = await asyncio.gather(
-                *(until_end(process, row) for process, row in zip(processes, rows, strict=True))
+                *(follow_until_exit(process, row) for process, row in zip(processes, rows, strict=True))
             )
         finally:
             if feeding is not None:
@@ -359,7 +361,7 @@ async def _spawn(
             stderr="capture" if job.detach else "pipe",
             dirs={
                 **{each.guest: await _volume(node, each) for each in job.volumes},
-                **await job.directories.at(node, label),
+                **await job.directories.upload_to(node, label),
             },
             executor="all" if job.granted == "all" else job.granted is not None,
             cap_store=job.cap_store,

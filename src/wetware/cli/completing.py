@@ -48,7 +48,7 @@ def _query_cluster(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow
     options["peers"] = options["peers"] or ()
     ns = ctx.params.get("ns") or "ww"
 
-    async def ask() -> tuple[list[NodeRow], list[tuple[str, str]]]:
+    async def query() -> tuple[list[NodeRow], list[tuple[str, str]]]:
         async with fleet(timeout=TIMEOUT_SECONDS, ns=ns, **options) as cluster:
             if not processes:
                 return cluster.rows, []
@@ -60,5 +60,5 @@ def _query_cluster(ctx: click.Context, *, processes: bool) -> tuple[list[NodeRow
             ]
 
     with contextlib.suppress(Exception):  # an error message would corrupt the user's command line
-        return asyncio.run(ask())
+        return asyncio.run(query())
     return [], []

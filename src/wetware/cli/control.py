@@ -10,10 +10,10 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_process
+from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options
 from wetware.cli.nodes import parse_target
-from wetware.cli.options import Kind
+from wetware.cli.options import TextParamType
 from wetware.cli.results import Block, Table, Text
 from wetware.errors import LocalError, OutcomeUnknownError, WetwareError
 
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["TARGET", "ControlResult", "WaitResult", "kill", "pause", "resume", "wait"]
 
 
-class _TargetParamType(Kind):
+class _TargetParamType(TextParamType):
     name = "pid[@node]"
 
     def read(self, text: str) -> Target:
@@ -90,7 +90,7 @@ def _apply_to_targets(
     from wetware.cli.fleet import fleet
     from wetware.cli.render import error
 
-    async def do() -> ControlResult:
+    async def run_operation() -> ControlResult:
         done: list[str] = []
         failed: list[tuple[str, str]] = []
         code = 0
@@ -107,7 +107,7 @@ def _apply_to_targets(
                     done.append(address)
         return ControlResult(verb, done, failed, code)
 
-    return asyncio.run(do())
+    return asyncio.run(run_operation())
 
 
 def _without_retry(
@@ -115,7 +115,7 @@ def _without_retry(
 ) -> Callable[[Fleet, Target], Awaitable[str]]:
     """Wrap an operation that must not be retried, because another user may have reversed it meanwhile."""
 
-    async def ask(cluster: Fleet, target: Target) -> str:
+    async def query(cluster: Fleet, target: Target) -> str:
         process = await cluster.process(target)
         try:
             await change(process)
@@ -123,7 +123,7 @@ def _without_retry(
             raise OutcomeUnknownError(f"{process.address}: {error}; `ww ps` shows its state") from None
         return process.address
 
-    return ask
+    return query
 
 
 @click.command(short_help="Kill processes and their descendants.", epilog="Example: ww kill 7@k3fWq9")
@@ -137,7 +137,7 @@ def kill(*, targets: tuple[Target, ...], **options: Any) -> ControlResult:
     """
 
     async def end(cluster: Fleet, target: Target) -> str:
-        process = await cluster.named(target)
+        process = await cluster.reconnecting_process(target)
         await process.kill()
         return process.address
 
@@ -218,7 +218,7 @@ def wait(*, targets: tuple[Target, ...], **options: Any) -> WaitResult:
 
     async def watch() -> WaitResult:
         async with fleet(**options) as cluster:
-            processes = [await cluster.named(target) for target in targets]
+            processes = [await cluster.reconnecting_process(target) for target in targets]
             reasons = await asyncio.gather(*(process.monitor() for process in processes))
             return WaitResult([(p.address, reason) for p, reason in zip(processes, reasons, strict=True)])
 

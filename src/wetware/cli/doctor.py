@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.app import json_option
+from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options
 from wetware.cli.results import Block, Text
 
 if TYPE_CHECKING:
@@ -56,8 +56,8 @@ def doctor(**options: Any) -> Health:
     "wrong" if it stops nodes, programs or work, or puts a key at risk; the exit code is then 1. A "missing"
     finding is optional, or could not be checked.
     """
-    from wetware.cli.checks import CHECKS, examine
-    from wetware.cli.cluster_checks import Survey
+    from wetware.cli.checks import CHECKS, run_check
+    from wetware.cli.cluster_checks import ClusterCheckRunner
 
-    survey = Survey(options)
-    return Health([examine(what, survey) for what in CHECKS])
+    survey = ClusterCheckRunner(options)
+    return Health([run_check(what, survey) for what in CHECKS])

@@ -133,7 +133,7 @@ class _OutputStreams:
         # The command reports lost output itself, with a message and its exit code.
         logging.getLogger("wetware.wasm.streams.shared_output").setLevel(logging.ERROR)
 
-    def clean(self, stream: SharedOutput) -> Callable[[bytes], bytes] | None:
+    def escape_filter(self, stream: SharedOutput) -> Callable[[bytes], bytes] | None:
         """Return an escape filter for one process's output, or None if the stream is not a terminal."""
         self._streams[id(stream)] = stream
         if self._raw or stream.filetype != FILETYPE_CHARACTER_DEVICE:
@@ -199,7 +199,7 @@ async def _load_and_run(
 
     outputs = _OutputStreams(raw=request.raw_output)
     async with Node(
-        clean=outputs.clean, load_seconds=request.compile_time, command=_runs_single_module(request)
+        clean=outputs.escape_filter, load_seconds=request.compile_time, command=_runs_single_module(request)
     ) as node:
         started = time.perf_counter()
         with loading(request.name, lambda: hint_for(request)):

@@ -20,8 +20,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import connected
 from wetware.cli.nodes import (
     NodeRow,
     NoNodeError,
@@ -31,7 +31,7 @@ from wetware.cli.nodes import (
     parse_condition,
     short_names,
 )
-from wetware.client.reconnecting import NamedProcess
+from wetware.client.reconnecting import ReconnectingProcess
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, WetwareError
 
@@ -92,11 +92,11 @@ class Fleet:
             self.rows.append(self.here)
         self.short = short_names(self.rows)
 
-    async def look_again(self) -> None:
+    async def refresh_nodes(self) -> None:
         """Refresh the list of nodes. Raises the same errors as `ClusterClient.nodes`."""
         self._set_nodes([NodeRow.of(record) for record in await self.client.nodes()])
 
-    def chosen(self, names: Iterable[str], where: Iterable[str]) -> list[NodeRow]:
+    def select_nodes(self, names: Iterable[str], where: Iterable[str]) -> list[NodeRow]:
         """Return the named nodes (all nodes if none is named) that match every condition."""
         conditions = [parse_condition(text) for text in where]
         named = list({row.peer: row for row in (find_node(name, self.rows) for name in names)}.values())
@@ -127,7 +127,7 @@ class Fleet:
                 self._nodes[row.peer] = known
         return known
 
-    async def ask_all(
+    async def query_all(
         self, rows: Iterable[NodeRow], question: Callable[[RemoteNode], Awaitable[T]]
     ) -> tuple[dict[str, T], list[UnreachableNode]]:
         """Query several nodes concurrently. Return the responses by peer id, and the unreachable nodes.
@@ -137,7 +137,7 @@ class Fleet:
             question: queries one node. It may be retried, so it must not change anything.
         """
 
-        async def ask(row: NodeRow) -> T | UnreachableNode:
+        async def query(row: NodeRow) -> T | UnreachableNode:
             try:
                 async with asyncio.timeout(self.timeout):
                     return await self.client.repeat(partial(self._query_node, row, question))
@@ -147,7 +147,7 @@ class Fleet:
                 return UnreachableNode(row, str(error))
 
         asked = list(rows)
-        answers = await asyncio.gather(*(ask(row) for row in asked))
+        answers = await asyncio.gather(*(query(row) for row in asked))
         good: dict[str, T] = {}
         bad: list[UnreachableNode] = []
         for row, answer in zip(asked, answers, strict=True):
@@ -167,7 +167,7 @@ class Fleet:
     ) -> tuple[dict[str, list[ProcessInfo]], list[UnreachableNode]]:
         """List each node's processes in pid order. With `ended`, include recently exited processes."""
 
-        async def ask(node: RemoteNode) -> list[ProcessInfo]:
+        async def query(node: RemoteNode) -> list[ProcessInfo]:
             living = await node.ps()
             if not ended:
                 return living
@@ -175,11 +175,11 @@ class Fleet:
             both = {(info.pid, info.created): info for info in (*living, *await node.ended())}
             return [both[key] for key in sorted(both)]
 
-        return await self.ask_all(rows, ask)
+        return await self.query_all(rows, query)
 
-    async def named(self, target: Target) -> NamedProcess:
+    async def reconnecting_process(self, target: Target) -> ReconnectingProcess:
         """Like `process`, but the returned handle finds the process again if the entry node is lost."""
-        return NamedProcess(self.client, *await self._find(target))
+        return ReconnectingProcess(self.client, *await self._find(target))
 
     async def process(self, target: Target) -> RemoteProcess:
         """Find the process that a target refers to.

@@ -13,10 +13,10 @@ import click
 from wetware.base.text import decoded
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.function_table import FunctionTable
 from wetware.cli.job import attempt_tables
-from wetware.cli.joining import client_options, connected
 from wetware.cli.removal import Removal
 from wetware.cli.results import Block, Text
 from wetware.cli.work_options import read_input, source_options, source_spec

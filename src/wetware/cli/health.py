@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.cli.kv_members import read_status
-from wetware.cli.nodes import COMMON
+from wetware.cli.nodes import PEER_ID_PREFIX
 from wetware.errors import BrokenError, LocalError, WetwareError
 from wetware.schema.accounts_capnp import Accounts
 
@@ -31,7 +31,7 @@ T = TypeVar("T")
 MAX_REMEMBERED_NAMES: Final = 10_000
 _NO_LEADER: Final = "the store has no leader"
 # A quoted peer id is text to paste into a policy, and must not be replaced with a name.
-_PEER_ID: Final = re.compile(rf'(?<!"){COMMON}\w{{44}}')
+_PEER_ID: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
 
 
 def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
@@ -62,7 +62,7 @@ class ClusterHealth:
     # --- names
     async def refresh(self) -> None:
         """Update the list of nodes."""
-        await self._within_timeout(self.fleet.look_again())
+        await self._within_timeout(self.fleet.refresh_nodes())
         self._learn_names()
 
     def _learn_names(self) -> None:
@@ -76,18 +76,18 @@ class ClusterHealth:
 
     def name(self, peer: str) -> str:
         """Return a node's `name` metadata if it is unique, or else a prefix of its peer id."""
-        return self._names.get(peer) or peer.removeprefix(COMMON)[:6]
+        return self._names.get(peer) or peer.removeprefix(PEER_ID_PREFIX)[:6]
 
     def with_names(self, text: str) -> str:
         """Replace the peer ids of known nodes in a message with their names."""
         return _PEER_ID.sub(lambda match: self._names.get(match[0], match[0]), text)
 
     # --- work
-    async def ask_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
+    async def call_monitor(self, call: Callable[[Monitor], Awaitable[T]]) -> T:
         """Make an idempotent call to a node's `Monitor`."""
-        return await self._ask(partial(_call_monitor, call))
+        return await self._call_with_fallback(partial(_call_monitor, call))
 
-    async def _ask(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
+    async def _call_with_fallback(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Make an idempotent call to the connected node or, if that is too old, to a newer one."""
         client = self.fleet.client
 
@@ -113,17 +113,17 @@ class ClusterHealth:
 
     async def work(self) -> dict[str, Any]:
         """Return the totals and the problems of the work that this account may see."""
-        return self._report((await self.ask_monitor(lambda monitor: monitor.overview())).json)
+        return self._report((await self.call_monitor(lambda monitor: monitor.overview())).json)
 
     async def page(self, **query: Any) -> dict[str, Any]:
         """Return one page of a list. The arguments are those of `Monitor.list`."""
-        return self._report((await self.ask_monitor(lambda monitor: monitor.list(**query))).json)
+        return self._report((await self.call_monitor(lambda monitor: monitor.list(**query))).json)
 
     def _report(self, text: str) -> dict[str, Any]:
         report: dict[str, Any] = json.loads(text)
         for row in report["rows"]:
             own = row["account"] == self.account
-            row["owner"] = "" if own else row["owner"] or row["account"].removeprefix(COMMON)[:6]
+            row["owner"] = "" if own else row["owner"] or row["account"].removeprefix(PEER_ID_PREFIX)[:6]
             row["detail"] = self.with_names(row.get("detail", ""))
             row["node"] = self.name(row.get("node", ""))
         return report
@@ -131,7 +131,7 @@ class ClusterHealth:
     # --- the key-value store
     async def store(self) -> Status:
         """Return the status of the key-value store. Raises `WetwareError` if the account may not see it."""
-        status = await self._ask(lambda node: read_status(node.store))
+        status = await self._call_with_fallback(lambda node: read_status(node.store))
         for row in status.nodes:
             if row["peer"] and row["name"]:
                 self._names.setdefault(row["peer"], row["name"])
@@ -173,7 +173,7 @@ class ClusterHealth:
             reported = (await monitor.clock()).time
             return reported - time.time(), reported - sent
 
-        return (await self.fleet.ask_all(self.fleet.rows, partial(_call_monitor, measure)))[0]
+        return (await self.fleet.query_all(self.fleet.rows, partial(_call_monitor, measure)))[0]
 
     # --- everything
     async def overview(self) -> dict[str, Any]:

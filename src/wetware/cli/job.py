@@ -15,14 +15,14 @@ from wetware.base.text import decoded
 from wetware.base.units import format_duration, format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.job_items import FORMATS, read_items
-from wetware.cli.joining import client_options, connected
 from wetware.cli.options import DURATION
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Fields, Silent, Table, Text, counted
+from wetware.cli.results import Block, Fields, SilentResult, Table, Text, pluralize
 from wetware.cli.work import describe_waiting, queue_argument
 from wetware.cli.work_options import (
     file_option,
@@ -96,7 +96,7 @@ _priority_option = click.option("--priority", type=int, default=0, help="Higher 
 @source_options
 @client_options
 @json_option
-def use(*, queue: str, file: str, **given: Any) -> Silent:
+def use(*, queue: str, file: str, **given: Any) -> SilentResult:
     """Set FILE as the program that runs for each job of QUEUE.
 
     Python source reads the job's item from the variable `item`, and its last expression is the job's value. A
@@ -113,11 +113,11 @@ def use(*, queue: str, file: str, **given: Any) -> Silent:
             await (await client.jobs(queue)).use(program, **spec, **await source_spec(client, given))
 
     asyncio.run(declare())
-    return Silent()
+    return SilentResult()
 
 
 @dataclass(frozen=True, slots=True)
-class AddResult(Silent):
+class AddResult(SilentResult):
     """The result of `ww job add`: how many jobs were added, and how many keys already existed."""
 
     added: int
@@ -127,7 +127,7 @@ class AddResult(Silent):
     def blocks(self) -> Sequence[Block]:
         """Return a one-line summary."""
         existing = f"; {self.existing} already existed" if self.existing else ""
-        return [Text(f"added {counted(self.added, 'job', 'jobs')}{existing}")]
+        return [Text(f"added {pluralize(self.added, 'job', 'jobs')}{existing}")]
 
     def to_json(self) -> dict[str, object]:
         """Return the numbers."""
@@ -198,7 +198,7 @@ def attempt_tables(attempts: Sequence[Attempt]) -> list[Table]:
 
 
 @dataclass(frozen=True, slots=True)
-class JobDetails(Silent):
+class JobDetails(SilentResult):
     """A job's state and attempts, and its result if it has one."""
 
     state: JobState
@@ -300,7 +300,7 @@ def cancel(*, queue: str, keys: tuple[str, ...], **options: Any) -> CancelledJob
 @click.option("--remove", is_flag=True, help="Remove the schedule.")
 @client_options
 @json_option
-def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: Any) -> Silent:
+def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: Any) -> SilentResult:
     """Create or replace the schedule KEY, which adds a job with ITEM as its input at each run time.
 
     `ww job ls QUEUE` lists the schedules of a queue.
@@ -318,4 +318,4 @@ def schedule(*, queue: str, key: str, item: str | None, remove: bool, **given: A
             raise CommandError(f"{queue} has no schedule {key!r}", exit_code=ExitCode.NOT_FOUND)
 
     _with_queue(queue, given, change)
-    return Silent()
+    return SilentResult()

@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import click
 
-from wetware.cli.app import JSON, LazyGroup, json_option
+from wetware.cli.app import JSON_FLAG_KEY, LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
 from wetware.cli.removal import Removal
-from wetware.cli.results import Block, Silent, Table, Text
+from wetware.cli.results import Block, SilentResult, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
@@ -118,7 +118,7 @@ class Value:
 @click.option("--raw", is_flag=True, help="Write only the bytes of the value, without a newline.")
 @client_options
 @json_option
-def get(*, key: str, raw: bool, **options: Any) -> Value | Silent:
+def get(*, key: str, raw: bool, **options: Any) -> Value | SilentResult:
     """Print the value of KEY. Exits with 127 if KEY does not exist."""
 
     async def request() -> Item | None:
@@ -131,7 +131,7 @@ def get(*, key: str, raw: bool, **options: Any) -> Value | Silent:
     if raw:
         sys.stdout.buffer.write(item.value)
         sys.stdout.buffer.flush()
-        return Silent()
+        return SilentResult()
     return Value(item)
 
 
@@ -273,13 +273,13 @@ def ls(*, prefix: str, **options: Any) -> Items:
 @click.pass_context
 def watch(
     ctx: click.Context, /, *, prefix: str, since: int | None, count: int | None, **options: Any
-) -> Silent:
+) -> SilentResult:
     """Print each change of the keys that start with PREFIX, until Ctrl-C.
 
     Each line has the version, the key and the start of the value; `-` before the key marks a deletion. --json
     prints one object per line: `version`, `key`, and one of `value`, `base64` and `deleted`.
     """
-    as_json = bool(ctx.meta.pop(JSON, False))  # each change is printed; there is no final result
+    as_json = bool(ctx.meta.pop(JSON_FLAG_KEY, False))  # each change is printed; there is no final result
 
     def line(event: Event) -> str:
         if as_json:
@@ -292,7 +292,7 @@ def watch(
     left = count
 
     async def follow(node: RemoteNode) -> None:
-        from wetware.cli.render import visible
+        from wetware.cli.render import escape_controls
         from wetware.cli.streams import put
         from wetware.kv import store_of
 
@@ -302,7 +302,7 @@ def watch(
             put(sys.stderr.buffer, note.encode())
         async with contextlib.aclosing(store_of(node.session).watch(prefix, since)) as events:
             async for event in events:
-                put(sys.stdout.buffer, visible(line(event)).encode() + b"\n")
+                put(sys.stdout.buffer, escape_controls(line(event)).encode() + b"\n")
                 since = event.version  # resume here after a failover
                 left = None if left is None else left - 1
                 if left == 0:
@@ -313,7 +313,7 @@ def watch(
             await client.repeat(follow)
 
     asyncio.run(watch_with_failover())
-    return Silent()
+    return SilentResult()
 
 
 @dataclass(frozen=True, slots=True)

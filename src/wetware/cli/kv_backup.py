@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.app import JSON, json_option
+from wetware.cli.app import JSON_FLAG_KEY, json_option
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
 from wetware.cli.progress import Progress
 from wetware.cli.results import Block, Text
 from wetware.cli.streams import put
@@ -86,7 +86,7 @@ def backup(*, file: Path, allow_missing_blobs: bool, **options: Any) -> BackupRe
     from wetware.kv.backup.client import backups_of, take_backup
 
     to_stdout = str(file) == "-"
-    if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON)):
+    if to_stdout and (sys.stdout.isatty() or click.get_current_context().meta.get(JSON_FLAG_KEY)):
         raise click.UsageError(
             "cannot write the backup to stdout: redirect stdout to a file or a pipe, and omit --json"
         )

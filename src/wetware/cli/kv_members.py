@@ -11,9 +11,9 @@ import click
 from wetware.base.units import format_size
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
-from wetware.cli.results import Block, Silent, Table, Text
+from wetware.cli.results import Block, SilentResult, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -97,11 +97,11 @@ def status(**options: Any) -> Status:
 
 
 def _find_member_id(name: str, nodes: Sequence[dict[str, Any]]) -> int:
-    from wetware.cli.nodes import COMMON
+    from wetware.cli.nodes import PEER_ID_PREFIX
 
     members = [row for row in nodes if row["role"] in ("leader", "voter", "learner")]
     found = [row for row in members if name in (row["name"], row["peer"], row["member"])]
-    found = found or [row for row in members if row["peer"].startswith((name, COMMON + name))]
+    found = found or [row for row in members if row["peer"].startswith((name, PEER_ID_PREFIX + name))]
     if len(found) != 1 or not name:
         raise CommandError(
             f"{name!r} matches {len(found)} members of the store",
@@ -115,7 +115,7 @@ def _find_member_id(name: str, nodes: Sequence[dict[str, Any]]) -> int:
 @click.argument("node")
 @client_options
 @json_option
-def remove(*, node: str, **options: Any) -> Silent:
+def remove(*, node: str, **options: Any) -> SilentResult:
     """Remove NODE (a name, peer id or member id) from the store's Raft group.
 
     If the node is still running, it sets its replica aside. It rejoins as a new member if the store needs
@@ -132,4 +132,4 @@ def remove(*, node: str, **options: Any) -> Silent:
             await store.capability.remove_member(member=member)
 
     asyncio.run(request())
-    return Silent()
+    return SilentResult()

@@ -10,21 +10,21 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.completing import complete_process
+from wetware.cli.connection_options import client_options
 from wetware.cli.control import TARGET
-from wetware.cli.joining import client_options
 from wetware.cli.node_logs import find_log, show_file
-from wetware.cli.results import Silent
+from wetware.cli.results import SilentResult
 from wetware.cli.streams import escape_filter_for, put
 
 if TYPE_CHECKING:
     from wetware.cli.nodes import Target
-    from wetware.client.reconnecting import NamedProcess
+    from wetware.client.reconnecting import ReconnectingProcess
 
 __all__ = ["logs"]
 
 
 @dataclass(frozen=True, slots=True)
-class LogsResult(Silent):
+class LogsResult(SilentResult):
     """An empty result: the output was already written."""
 
     stream: Literal["stdout", "stderr"] = "stderr"
@@ -61,7 +61,7 @@ def logs(
 
     async def show() -> LogsResult:
         async with fleet(**options) as cluster:
-            process = await cluster.named(meant)
+            process = await cluster.reconnecting_process(meant)
             async with asyncio.TaskGroup() as tasks:
                 for stderr in (False, True):
                     tasks.create_task(_show(process, stderr=stderr, follow=follow, raw=raw_output))
@@ -73,7 +73,7 @@ def logs(
         raise group.exceptions[0] from None
 
 
-async def _show(process: NamedProcess, *, stderr: bool, follow: bool, raw: bool) -> None:
+async def _show(process: ReconnectingProcess, *, stderr: bool, follow: bool, raw: bool) -> None:
     stream = (sys.stderr if stderr else sys.stdout).buffer
     clean = None if raw else escape_filter_for(stream)
     at = 0

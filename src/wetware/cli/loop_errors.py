@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-__all__ = ["LoopErrorHandler", "raise_open_files"]
+__all__ = ["LoopErrorHandler", "raise_open_file_limit"]
 
 REPEAT_INTERVAL_SECONDS: Final = 60.0
 
 
-def raise_open_files() -> int:
+def raise_open_file_limit() -> int:
     """Raise the soft limit on open files to the hard limit. Return the new limit, or 0 if unknown."""
     try:
         import resource

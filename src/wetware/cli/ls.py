@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.cli.app import json_option
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
 from wetware.cli.nodes import NodeRow, matches_conditions, parse_condition, short_names, where_option
-from wetware.cli.results import Block, Shortened, Table
+from wetware.cli.results import AbbreviatedCell, Block, Table
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -39,7 +39,7 @@ class Nodes:
         """Return the table."""
         rows = [
             (
-                Shortened(row.peer, self.short[row.peer]),
+                AbbreviatedCell(row.peer, self.short[row.peer]),
                 f"{row.server:016x}",
                 row.host,
                 " ".join(row.addresses),
@@ -76,11 +76,11 @@ def _warn_of_two_stores(rows: Sequence[NodeRow]) -> None:
     """Print a warning if nodes of this cluster have different key-value stores."""
     from wetware.cli.render import note
     from wetware.errors import WetwareError
-    from wetware.kv.core.group import Copy, TwoStoresError, where
+    from wetware.kv.core.group import ReplicaState, TwoStoresError, choose_route
 
-    copies = {row.peer: copy for row in rows if (copy := Copy.of(row.own)) is not None}
+    copies = {row.peer: copy for row in rows if (copy := ReplicaState.from_meta(row.own)) is not None}
     try:
-        where("", copies)
+        choose_route("", copies)
     except TwoStoresError as problem:
         note(str(problem))
     except WetwareError:

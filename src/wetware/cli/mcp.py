@@ -9,10 +9,10 @@ from typing import Any
 import click
 
 from wetware.base.installing import install_command
-from wetware.cli.leashing import apply_leash_file, describe_objects, leash_option
+from wetware.cli.leash_file import apply_leash_file, describe_objects, leash_option
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import Grant, dir_option, limit_options, limits_of
-from wetware.cli.results import Silent
+from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
 
 __all__ = ["mcp"]
@@ -25,7 +25,7 @@ __all__ = ["mcp"]
 @network_options
 @leash_option
 @limit_options
-def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **options: Any) -> Silent:  # noqa: A002 - as `run`
+def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **options: Any) -> SilentResult:  # noqa: A002 - as `run`
     """Serve the run_python tool to an agent over the Model Context Protocol, on stdin and stdout.
 
     Snippets can access only what you grant here. The limits apply to each snippet.
@@ -55,4 +55,4 @@ def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **optio
             await server(node, network, describe_objects(objects), keep=keep, **given).run_stdio_async()
 
     asyncio.run(serve())
-    return Silent()
+    return SilentResult()

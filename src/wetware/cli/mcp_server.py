@@ -85,7 +85,7 @@ class _Sessions:
         self._start_lock = asyncio.Lock()
         self._running: set[asyncio.Task[Result]] = set()
 
-    async def of(self, name: str) -> tuple[Interpreter, str]:
+    async def get_interpreter(self, name: str) -> tuple[Interpreter, str]:
         """Return a session's interpreter, and the reason why its previous interpreter was closed, if any."""
         async with (
             self._start_lock
@@ -176,7 +176,7 @@ def server(
                 given: RunSpec = {**spec, "stdin": stdin, "files": files}
                 result = await node.run(source, **given)
                 return _response(result, _result_json(result))
-            python, gone = await sessions.of(session)
+            python, gone = await sessions.get_interpreter(session)
             result = await sessions.run(python, source, stdin=stdin, files=files)
             answer = _result_json(result)
         except WetwareError as error:  # `mcp` hides other exceptions' messages from the model

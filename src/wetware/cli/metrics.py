@@ -152,7 +152,7 @@ class _MetricsServer(HttpServer):
                 return Response(body=b"ok\n")
             case "/readyz" if self._is_draining():
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, b"the node is stopping\n")
-            case "/readyz" if reason := await self._node.features.kv.store.not_ready():
+            case "/readyz" if reason := await self._node.features.kv.store.not_ready_reason():
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, f"{reason}\n".encode())
             case "/readyz":
                 return Response(body=b"ok\n")

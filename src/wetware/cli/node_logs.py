@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.nodes import COMMON
+from wetware.cli.nodes import PEER_ID_PREFIX
 from wetware.cli.streams import escape_filter_for, put
 
 if TYPE_CHECKING:
@@ -92,7 +92,7 @@ def find_log(name: str) -> Path:
     """
     directory = log_directory()
     known = _newest_first(directory)
-    paths = [path for path in known if path.stem.startswith((name, COMMON + name))]
+    paths = [path for path in known if path.stem.startswith((name, PEER_ID_PREFIX + name))]
     for path in known:
         with contextlib.suppress(OSError):  # earlier versions wrote no names file
             if name in _names_path(path).read_text(encoding="utf-8").split("\n"):

@@ -40,7 +40,7 @@ __all__ = [
 ]
 
 INTERNAL_META_PREFIX: Final = "ww."
-COMMON: Final = "12D3KooW"
+PEER_ID_PREFIX: Final = "12D3KooW"
 """The prefix that all Ed25519 peer ids share."""
 MIN_SHORT_NAME_LENGTH: Final = 6
 """The minimum length of a node's short name."""
@@ -86,17 +86,17 @@ class NodeRow:
 
         Check this before a query: querying a cluster that has no store would create one.
         """
-        from wetware.kv.core.group import Copy
+        from wetware.kv.core.group import ReplicaState
 
-        copy = Copy.of(self.own)
+        copy = ReplicaState.from_meta(self.own)
         return copy is not None and bool(copy.store) and not copy.empty
 
     @property
-    def votes(self) -> bool:
+    def is_voter(self) -> bool:
         """Whether the node is a voting member of the store. Earlier versions do not report this."""
-        from wetware.kv.core.group import VOTER
+        from wetware.kv.core.group import VOTER_META
 
-        return VOTER in self.own
+        return VOTER_META in self.own
 
     @property
     def version(self) -> str:
@@ -104,9 +104,9 @@ class NodeRow:
         return next((entry.partition("=")[2] for entry in self.own if entry.startswith("ww.version=")), "")
 
     @property
-    def tail(self) -> str:
+    def id_suffix(self) -> str:
         """The peer id without the common prefix."""
-        return self.peer.removeprefix(COMMON)
+        return self.peer.removeprefix(PEER_ID_PREFIX)
 
     @property
     def candidate(self) -> Candidate:
@@ -200,12 +200,14 @@ def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> Nod
         CommandError: several nodes match.
     """
     rows = list(rows)
-    exact = [row for row in rows if name in (row.peer, row.tail, f"{row.server:016x}")]
+    exact = [row for row in rows if name in (row.peer, row.id_suffix, f"{row.server:016x}")]
     if exact:
         return exact[0]
     named = [row for row in rows if name == row.host or name in row.candidate.values("name")]
-    by_prefix = [row for row in rows if row.tail.startswith(name) or f"{row.server:016x}".startswith(name)]
-    if name.startswith(COMMON):
+    by_prefix = [
+        row for row in rows if row.id_suffix.startswith(name) or f"{row.server:016x}".startswith(name)
+    ]
+    if name.startswith(PEER_ID_PREFIX):
         by_prefix = [row for row in rows if row.peer.startswith(name)]
     if len(name) < min_prefix:
         by_prefix = []
@@ -229,11 +231,11 @@ def find_node(name: str, rows: Iterable[NodeRow], *, min_prefix: int = 1) -> Nod
 
 
 def short_names(rows: Sequence[NodeRow]) -> dict[str, str]:
-    """Return each node's short name by peer id: the shortest prefix of its `tail` that is unique."""
-    tails = sorted(row.tail for row in rows)
+    """Return each node's short name by peer id: the shortest prefix of its `id_suffix` that is unique."""
+    tails = sorted(row.id_suffix for row in rows)
     needed = dict.fromkeys(tails, MIN_SHORT_NAME_LENGTH)
     for one, other in pairwise(tails):
         same = next((i for i, (a, b) in enumerate(zip(one, other, strict=False)) if a != b), 0)
         for tail in (one, other):
             needed[tail] = max(needed[tail], same + 1)
-    return {row.peer: row.tail[: needed[row.tail]] for row in rows}
+    return {row.peer: row.id_suffix[: needed[row.id_suffix]] for row in rows}

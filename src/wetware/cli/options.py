@@ -25,7 +25,7 @@ __all__ = [
     "SIZE",
     "VOLUME",
     "Grant",
-    "Kind",
+    "TextParamType",
     "VolumeGrant",
     "dir_option",
     "environment",
@@ -169,7 +169,7 @@ else:
     _ParamType = click.ParamType  # not subscriptable in every version of click
 
 
-class Kind(_ParamType):
+class TextParamType(_ParamType):
     """Base class for click types whose `read` method parses text and raises `ValueError`."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
@@ -186,7 +186,7 @@ class Kind(_ParamType):
         raise NotImplementedError
 
 
-class _Size(Kind):
+class _Size(TextParamType):
     name = "size"
 
     def read(self, text: str) -> int:
@@ -194,7 +194,7 @@ class _Size(Kind):
         return parse_size(text)
 
 
-class _Duration(Kind):
+class _Duration(TextParamType):
     name = "duration"
 
     def read(self, text: str) -> float:
@@ -202,7 +202,7 @@ class _Duration(Kind):
         return parse_duration(text)
 
 
-class _Grant(Kind):
+class _Grant(TextParamType):
     name = "host[:guest][:rw]"
 
     def read(self, text: str) -> Grant:
@@ -221,7 +221,7 @@ class _Grant(Kind):
         return [] if ":" in incomplete else [CompletionItem(incomplete, type="dir")]
 
 
-class _Volume(Kind):
+class _Volume(TextParamType):
     name = "volume[:guest][:rw]"
 
     def read(self, text: str) -> VolumeGrant:
@@ -229,7 +229,7 @@ class _Volume(Kind):
         return parse_volume(text)
 
 
-class _Environment(Kind):
+class _Environment(TextParamType):
     name = "name[=value]"
 
     def read(self, text: str) -> dict[str, str]:
@@ -237,7 +237,7 @@ class _Environment(Kind):
         return environment([text])
 
 
-class _EnvironmentFile(Kind):
+class _EnvironmentFile(TextParamType):
     name = "file"
 
     def read(self, text: str) -> dict[str, str]:
@@ -283,9 +283,9 @@ def _check_unique_mounts(
     ctx: click.Context, param: click.Parameter, grants: tuple[Grant, ...]
 ) -> tuple[Grant, ...]:
     """Reject two directories with the same guest path, since the guest could see only one."""
-    from wetware.spawn.arguments import two_at_one_path
+    from wetware.spawn.arguments import find_duplicate_mount
 
-    if (pair := two_at_one_path(grants)) is not None:
+    if (pair := find_duplicate_mount(grants)) is not None:
         one, other = pair
         raise click.BadParameter(f"{one.host} and {other.host} are both mounted at {other.guest}", ctx, param)
     return grants

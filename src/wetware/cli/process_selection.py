@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final, get_args
 
 import click
 
-from wetware.process.states import EXITED, Shown
+from wetware.process.states import EXITED, DisplayState
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -31,7 +31,7 @@ KEYS: Final = (
 )
 """The keys of a process, in JSON order."""
 
-_STATES: Final = get_args(Shown)
+_STATES: Final = get_args(DisplayState)
 _PLACEHOLDER: Final = re.compile(r"\{\{|\}\}|\{([^{}]*)\}|\\([tn\\])")
 _ESCAPES: Final = {"t": "\t", "n": "\n", "\\": "\\"}
 
@@ -57,7 +57,7 @@ class Filter:
             self._wanted.setdefault(key, []).append(value)
         self.wants_ended = any(_matches(EXITED, value) for value in self._wanted.get("state", ()))
 
-    def holds(self, facts: Mapping[str, object], row: NodeRow) -> bool:
+    def matches(self, facts: Mapping[str, object], row: NodeRow) -> bool:
         """Return whether a process matches the filter.
 
         Args:
@@ -105,7 +105,7 @@ def node_matches_name(row: NodeRow, name: str) -> bool:
     """Return whether `name` is the node's host, its meta name, or a prefix of its id."""
     return name != "" and (
         name in (row.host, *row.candidate.values("name"))
-        or row.tail.startswith(name)
+        or row.id_suffix.startswith(name)
         or row.peer.startswith(name)
         or f"{row.server:016x}".startswith(name)
     )

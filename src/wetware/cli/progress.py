@@ -7,7 +7,7 @@ import time
 from typing import TYPE_CHECKING, Final, Self
 
 from wetware.base.units import format_size
-from wetware.cli.render import transient
+from wetware.cli.render import show_transient_line
 
 if TYPE_CHECKING:
     from types import TracebackType
@@ -42,7 +42,7 @@ class Progress:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         if self._shown:
-            transient("")
+            show_transient_line("")
 
     def __call__(self, done: int, total: int) -> None:
         """Show that `done` of `total` units have been transferred."""
@@ -57,8 +57,8 @@ class Progress:
             return
         self._last_update, self._shown = now, True
         if self._unit:
-            transient(f"{self._description}: {done} of {total} {self._unit}")
+            show_transient_line(f"{self._description}: {done} of {total} {self._unit}")
             return
         part = done * 100 // total if total else 100
         speed = format_size((done - self._initial_count) / (now - self._started))
-        transient(f"{self._description}: {part} % of {format_size(total)}, {speed}/s")
+        show_transient_line(f"{self._description}: {part} % of {format_size(total)}, {speed}/s")

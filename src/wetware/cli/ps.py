@@ -12,11 +12,11 @@ import click
 
 from wetware.cli.app import json_option
 from wetware.cli.completing import complete_node
+from wetware.cli.connection_options import client_options
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options
 from wetware.cli.nodes import where_option
 from wetware.cli.process_selection import KEYS, Filter, Template
-from wetware.cli.results import Block, Shortened, Table, Text
+from wetware.cli.results import AbbreviatedCell, Block, Table, Text
 from wetware.process.states import EXITED
 
 if TYPE_CHECKING:
@@ -94,15 +94,15 @@ class Listing:
         }
 
 
-def short_cid(cid: str) -> Shortened:
+def short_cid(cid: str) -> AbbreviatedCell:
     """Return a CID that is abbreviated in the middle on a terminal."""
-    return Shortened(cid, f"{cid[:4]}…{cid[-8:]}")
+    return AbbreviatedCell(cid, f"{cid[:4]}…{cid[-8:]}")
 
 
-def format_timestamp(seconds: float) -> Shortened:
+def format_timestamp(seconds: float) -> AbbreviatedCell:
     """Format a timestamp in local time, abbreviated to day, hour and minute on a terminal."""
     time = dt.datetime.fromtimestamp(seconds, dt.UTC).astimezone()
-    return Shortened(time.strftime("%a %b %e %H:%M:%S %Z %Y"), time.strftime("%b %e %H:%M"))
+    return AbbreviatedCell(time.strftime("%a %b %e %H:%M:%S %Z %Y"), time.strftime("%b %e %H:%M"))
 
 
 def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
@@ -202,7 +202,7 @@ def ps(
     --filter and --format accept the same keys. If a node cannot be reached, it is reported on stderr and the
     exit code is 1.
     """
-    from wetware.cli.render import note, visible
+    from wetware.cli.render import escape_controls, note
 
     if quiet + tree + (template is not None) > 1:
         raise click.UsageError("use only one of --quiet, --tree and --format")
@@ -215,7 +215,7 @@ def ps(
         note(f"service {service.name}: {service}")
     found = {
         row.peer: [
-            info for info in listing.found.get(row.peer, ()) if wanted.holds(process_json(row, info), row)
+            info for info in listing.found.get(row.peer, ()) if wanted.matches(process_json(row, info), row)
         ]
         for row in listing.rows
     }
@@ -223,7 +223,7 @@ def ps(
     def line(row: NodeRow, info: ProcessInfo) -> str:
         if shape is None:
             return f"{info.pid}@{listing.short[row.peer]}"
-        return shape.line(process_json(row, info), visible)
+        return shape.line(process_json(row, info), escape_controls)
 
     return replace(listing, found=found, tree=tree, line=line if quiet or shape else None)
 
@@ -232,7 +232,7 @@ async def _list(ended: bool, on: tuple[str, ...], where: tuple[str, ...], option
     from wetware.cli.fleet import fleet
 
     async with fleet(**options) as cluster:
-        rows = cluster.chosen(on, where)
+        rows = cluster.select_nodes(on, where)
         client = cluster.client if any(row.has_store for row in cluster.rows) else None
         (found, silent), failing = await asyncio.gather(
             cluster.processes(rows, ended=ended), _failing_services(client)

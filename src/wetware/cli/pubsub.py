@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.app import JSON, json_option
-from wetware.cli.joining import client_options, connected
-from wetware.cli.results import Silent, counted
+from wetware.cli.app import JSON_FLAG_KEY, json_option
+from wetware.cli.connection_options import client_options, connected
+from wetware.cli.results import SilentResult, pluralize
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
     from wetware.client.remote import RemoteNode
-    from wetware.services.pubsub.topic import Received
+    from wetware.services.pubsub.topic import ReceivedMessage
 
 __all__ = ["MessageCount", "publish", "subscribe"]
 
@@ -27,7 +27,7 @@ MAX_LINE_BYTES = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class MessageCount(Silent):
+class MessageCount(SilentResult):
     """The number of messages that were published or received."""
 
     topic: str
@@ -70,10 +70,10 @@ async def _publish(name: str, messages: Sequence[str], options: dict[str, Any]) 
 
 async def _stdin_lines() -> AsyncIterator[bytes]:
     """Yield the lines of stdin without their line endings, decoding any common text encoding."""
-    from wetware.base.text import SavedStream
+    from wetware.base.text import BomDecoder
     from wetware.cli.local_input import chunks
 
-    stream, rest = SavedStream(), b""
+    stream, rest = BomDecoder(), b""
     async for chunk in chunks():
         *lines, rest = (rest + stream.feed(chunk)).split(b"\n")
         for line in lines:
@@ -103,7 +103,7 @@ def subscribe(
     If this subscriber falls behind, dropped messages are counted on stderr. --json prints one object per
     line, with `content` (or `base64` for binary data), `node`, and the number of messages `lost` before it.
     """
-    as_json = bool(ctx.meta.pop(JSON, False))  # messages are printed as JSON, but no summary follows
+    as_json = bool(ctx.meta.pop(JSON_FLAG_KEY, False))  # messages are printed as JSON, but no summary follows
     return asyncio.run(_subscribe(topic, count, as_json, raw_output, options))
 
 
@@ -132,7 +132,7 @@ async def _subscribe(
                     destination.write(json.dumps(_as_json(message)).encode() + b"\n")
                 else:
                     if message.lost:
-                        note(f"{counted(message.lost, 'message is', 'messages are')} missing here")
+                        note(f"{pluralize(message.lost, 'message is', 'messages are')} missing here")
                     destination.write(message.content + b"\n")
                 received += 1
                 if received == count:
@@ -143,7 +143,7 @@ async def _subscribe(
     return MessageCount(name, received)
 
 
-def _as_json(message: Received) -> dict[str, object]:
+def _as_json(message: ReceivedMessage) -> dict[str, object]:
     content: dict[str, object]
     try:
         content = {"content": message.content.decode()}

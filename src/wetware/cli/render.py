@@ -17,19 +17,28 @@ import sys
 from typing import TYPE_CHECKING, TextIO
 
 from wetware.cli.command_error import CommandError
-from wetware.cli.results import Block, Fields, Result, Shortened, Text
+from wetware.cli.results import AbbreviatedCell, Block, Fields, Result, Text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["error", "error_json", "event_json", "is_rich", "note", "show", "transient", "visible"]
+__all__ = [
+    "error",
+    "error_json",
+    "escape_controls",
+    "event_json",
+    "is_rich",
+    "note",
+    "show",
+    "show_transient_line",
+]
 
 # Control characters, bidirectional marks that reorder text, and surrogates from undecodable paths. The
 # pattern is compiled on first use, because most runs print nothing.
 _CONTROL_CHARACTERS = "[\x00-\x09\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]"
 
 
-def visible(text: str) -> str:
+def escape_controls(text: str) -> str:
     r"""Escape every control character except newline, as in `\x1b`.
 
     Names in modules, paths and trap messages are untrusted.
@@ -98,10 +107,10 @@ def note(message: str) -> None:
     _stderr_line("", "", message)
 
 
-def transient(message: str) -> None:
+def show_transient_line(message: str) -> None:
     """Show a terminal line that the next one overwrites. An empty message clears it."""
     with contextlib.suppress(OSError):
-        sys.stderr.write(f"\r\x1b[2K{'ww: ' if message else ''}{visible(message)}")
+        sys.stderr.write(f"\r\x1b[2K{'ww: ' if message else ''}{escape_controls(message)}")
         sys.stderr.flush()
 
 
@@ -111,10 +120,10 @@ def _stderr_line(label: str, style: str, message: str) -> None:
             from rich.console import Console
             from rich.text import Text as Line
 
-            line = Line("ww: ").append(label, style).append(visible(message))
+            line = Line("ww: ").append(label, style).append(escape_controls(message))
             Console(stderr=True, highlight=False).print(line, soft_wrap=True)
         else:
-            _write(sys.stderr, f"ww: {label}{visible(message)}")
+            _write(sys.stderr, f"ww: {label}{escape_controls(message)}")
 
 
 def _json(content: dict[str, object], indent: int | None = None) -> str:
@@ -129,17 +138,17 @@ def _write(stream: TextIO, text: str) -> None:
 
 
 def _format_cell(text: str, *, short: bool) -> str:
-    return visible(text.short if short and isinstance(text, Shortened) else text)
+    return escape_controls(text.short if short and isinstance(text, AbbreviatedCell) else text)
 
 
 def _format_plain(block: Block, *, short: bool = False) -> str:
     if isinstance(block, Text):
-        return block.text if block.clean else visible(block.text)
+        return block.text if block.clean else escape_controls(block.text)
     if isinstance(block, Fields):
         width = max((len(name) for name, _ in block.rows), default=0)
         indent = "\n" + " " * (width + 2)
         return "\n".join(
-            f"{visible(name):{width}}  {visible(value).replace(chr(10), indent)}"
+            f"{escape_controls(name):{width}}  {escape_controls(value).replace(chr(10), indent)}"
             for name, value in block.rows
         )
     cells = [list(block.columns), *[[_format_cell(cell, short=short) for cell in row] for row in block.rows]]
@@ -148,7 +157,7 @@ def _format_plain(block: Block, *, short: bool = False) -> str:
         "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
         for row in cells
     ]
-    return "\n".join([visible(block.title), *[f"  {line}" for line in lines]])
+    return "\n".join([escape_controls(block.title), *[f"  {line}" for line in lines]])
 
 
 def _show_rich(blocks: Sequence[Block], stream: TextIO) -> None:
@@ -169,9 +178,9 @@ def _show_rich(blocks: Sequence[Block], stream: TextIO) -> None:
             grid.add_column(style="bold")
             grid.add_column(overflow="fold")
             for name, value in block.rows:
-                grid.add_row(visible(name), Words(visible(value)))
+                grid.add_row(escape_controls(name), Words(escape_controls(value)))
         else:
-            grid = Grid(title=Words(visible(block.title)), title_justify="left", box=box.SIMPLE_HEAD)
+            grid = Grid(title=Words(escape_controls(block.title)), title_justify="left", box=box.SIMPLE_HEAD)
             for column in block.columns:
                 grid.add_column(column, overflow="fold")
             for row in block.rows:

@@ -9,7 +9,7 @@ from wetware.base.records import record
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["Block", "Fields", "Result", "Shortened", "Silent", "Table", "Text", "counted"]
+__all__ = ["AbbreviatedCell", "Block", "Fields", "Result", "SilentResult", "Table", "Text", "pluralize"]
 
 
 @record(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Table:
     rows: Sequence[Sequence[str]]
 
 
-class Shortened(str):
+class AbbreviatedCell(str):
     """A table cell that is abbreviated on terminals, and shown in full elsewhere.
 
     Attributes:
@@ -79,12 +79,12 @@ class Result(Protocol):
         """Return the result as a JSON object. Its keys are part of the public interface."""
 
 
-def counted(number: int, one: str, many: str) -> str:
+def pluralize(number: int, one: str, many: str) -> str:
     """Format a number with a singular or plural noun: `1 node`, `3 nodes`."""
     return f"{number} {one if number == 1 else many}"
 
 
-class Silent:
+class SilentResult:
     """A result that prints nothing unless JSON is requested."""
 
     __slots__ = ()

@@ -12,7 +12,7 @@ import click
 
 from wetware.cli.app import as_command_error, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.leashing import apply_leash_file, leash_option
+from wetware.cli.leash_file import apply_leash_file, leash_option
 from wetware.cli.network import network_options, pop_network_options
 from wetware.cli.options import (
     DURATION,
@@ -110,7 +110,7 @@ def run(
 
     --json prints a summary as the last line of stderr, because stdout belongs to the program.
     """
-    from wetware.cli.kept_program import cid_of, fetch
+    from wetware.cli.program_by_cid import cid_of, fetch
 
     if file == "-" and stdin:
         raise click.UsageError("stdin cannot be both the program (FILE is -) and its input (--stdin)")

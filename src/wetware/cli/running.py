@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from wetware.cli import embedded
 from wetware.cli.logs import show_warnings
 from wetware.cli.script_packages import with_packages
-from wetware.cli.waiting import Waiting
+from wetware.cli.waiting import WaitIndicator
 
 if TYPE_CHECKING:
     from wetware.cli.embedded import RunRequest, RunResult
@@ -24,7 +24,7 @@ def run_to_completion(request: RunRequest) -> RunResult:
         from dataclasses import replace
 
         request = replace(request, program=program)
-    with Waiting() as waiting:
+    with WaitIndicator() as waiting:
         return asyncio.run(
             embedded.run_embedded(
                 request,

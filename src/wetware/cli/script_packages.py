@@ -30,12 +30,12 @@ def with_packages(program: Path | bytes, name: str) -> Path | bytes:
         return program
     from wetware.cli.command_error import CommandError
     from wetware.cli.exit_codes import ExitCode
-    from wetware.cli.waiting import Waiting
+    from wetware.cli.waiting import WaitIndicator
     from wetware.errors import WetwareError
     from wetware.sandbox.packages import script_with_packages
 
     try:
-        with Waiting() as waiting:
+        with WaitIndicator() as waiting:
             waiting.begin(f"fetching the packages that {name} requires; they will be cached", after=0.5)
             return script_with_packages(source, _note) or program
     except WetwareError as problem:

@@ -11,11 +11,11 @@ import click
 
 from wetware.base.text import decoded
 from wetware.cli.app import LazyGroup, json_option
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Silent, Table
+from wetware.cli.results import Block, SilentResult, Table
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -47,7 +47,7 @@ def _read_secret_value(name: str) -> str:
 @click.argument("name")
 @client_options
 @json_option
-def set_(*, name: str, **options: Any) -> Silent:
+def set_(*, name: str, **options: Any) -> SilentResult:
     """Store standard input, without its final newline, as the secret NAME.
 
     On a terminal, prompt for the value.
@@ -65,7 +65,7 @@ def set_(*, name: str, **options: Any) -> Silent:
             await client.secrets.set(name, value)
 
     asyncio.run(store())
-    return Silent()
+    return SilentResult()
 
 
 @dataclass(frozen=True, slots=True)

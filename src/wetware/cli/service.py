@@ -12,16 +12,16 @@ import click
 
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options, connected
-from wetware.cli.nodes import COMMON, MIN_SHORT_NAME_LENGTH, where_option
+from wetware.cli.nodes import MIN_SHORT_NAME_LENGTH, PEER_ID_PREFIX, where_option
 from wetware.cli.options import (
     PROGRAM,
     limit_options,
     limits_of,
 )
 from wetware.cli.removal import Removal
-from wetware.cli.results import Block, Shortened, Silent, Table, Text
+from wetware.cli.results import AbbreviatedCell, Block, SilentResult, Table, Text
 from wetware.cli.script_packages import with_packages
 from wetware.cli.serving import pop_serving_options, serving_options
 from wetware.cli.work_options import pop_resource_options, resource_options, secret_option
@@ -68,7 +68,7 @@ class _NameFirstCommand(click.Command):
         return super().parse_args(ctx, args)
 
     @staticmethod
-    def named(given: dict[str, Any]) -> tuple[str, str]:
+    def pop_name_and_file(given: dict[str, Any]) -> tuple[str, str]:
         """Pop and return the service's name and the program file. The program's arguments stay in `given`."""
         name, file = given.pop("name"), given.pop("file")
         if name is None:  # options came first
@@ -124,9 +124,9 @@ def _json(state: ServiceState) -> dict[str, object]:
 
 def _replica_row(copy: CopyState) -> tuple[str, ...]:
     pid, at, peer = copy.process.partition("@")
-    short = f"{pid}{at}{peer.removeprefix(COMMON)[:MIN_SHORT_NAME_LENGTH]}"
+    short = f"{pid}{at}{peer.removeprefix(PEER_ID_PREFIX)[:MIN_SHORT_NAME_LENGTH]}"
     end = f"{copy.why} ({copy.ends} in a row)" if copy.why and copy.state != "ready" else copy.why
-    return str(copy.number), copy.state, Shortened(copy.process, short), copy.address, end
+    return str(copy.number), copy.state, AbbreviatedCell(copy.process, short), copy.address, end
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,7 +158,7 @@ class Services:
 
 
 @dataclass(frozen=True, slots=True)
-class ServiceResult(Silent):
+class ServiceResult(SilentResult):
     """The state of a service that was started or changed."""
 
     state: ServiceState
@@ -198,17 +198,17 @@ async def _build_service_spec(client: ClusterClient, file: str, given: dict[str,
 
 def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any]) -> ServiceResult:
     """Change a service, and wait until its replicas are ready."""
-    from wetware.cli.waiting import Waiting
+    from wetware.cli.waiting import WaitIndicator
     from wetware.errors import RemoteError
 
     detach, options = given.pop("detach", False), {key: given.pop(key) for key in _CONNECTION_OPTIONS}
 
-    async def do() -> ServiceResult:
+    async def run_operation() -> ServiceResult:
         async with _service(name, options) as (client, handle):
             await change(client, handle)
             if detach:
                 return ServiceResult(await handle.state())
-            with Waiting() as waiting:
+            with WaitIndicator() as waiting:
                 waiting.begin(
                     f"waiting for the replicas of {name}; they start even if you stop waiting", after=1.0
                 )
@@ -222,7 +222,7 @@ def _change_and_wait(name: str, change: Callable[..., Any], given: dict[str, Any
                         f"options such as --serve; or remove it with `ww service rm {name}`",
                     ) from None
 
-    return asyncio.run(do())
+    return asyncio.run(run_operation())
 
 
 @click.command(
@@ -245,7 +245,7 @@ def run(*, replicas: int | None, **given: Any) -> ServiceResult:
     Its replicas are spread over the nodes, and run until `ww service rm`. A replica that exits or loses its
     node is restarted. Each gets its number in WW_COPY, and a fencing token in WW_FENCE.
     """
-    name, file = _NameFirstCommand.named(given)
+    name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
         await handle.run(replicas=replicas, **await _build_service_spec(client, file, given))
@@ -270,7 +270,7 @@ def update(**given: Any) -> ServiceResult:
     Repeat all options: none is inherited from the previous version. If a new replica does not become ready,
     the update is rolled back.
     """
-    name, file = _NameFirstCommand.named(given)
+    name, file = _NameFirstCommand.pop_name_and_file(given)
 
     async def change(client: ClusterClient, handle: Service) -> None:
         await handle.update(**await _build_service_spec(client, file, given))

@@ -15,7 +15,7 @@ from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.removal import Removal
-from wetware.cli.results import Block, Fields, Silent, Table, Text
+from wetware.cli.results import Block, Fields, SilentResult, Table, Text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -253,7 +253,7 @@ def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> RemovedSessions:
 
 
 @dataclass(frozen=True, slots=True)
-class ExportResult(Silent):
+class ExportResult(SilentResult):
     """A session that was written to a file."""
 
     name: str

@@ -23,19 +23,19 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.app import JSON, json_option
+from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.command_error import CommandError
-from wetware.cli.joining import (
+from wetware.cli.connection_options import (
     ADDRESS,
-    ADDRESS_TO_LISTEN,
+    LISTEN_ADDRESS,
     cluster_key_option,
     find_cluster_key_file,
     ns_option,
 )
 from wetware.cli.network import network_options, pop_network_options
-from wetware.cli.options import DURATION, SIZE, Kind
+from wetware.cli.options import DURATION, SIZE, TextParamType
 from wetware.cli.render import event_json, note
-from wetware.cli.results import Silent
+from wetware.cli.results import SilentResult
 from wetware.cli.service_manager import notify_service_manager
 from wetware.errors import LocalError
 
@@ -62,7 +62,7 @@ _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 @dataclass(frozen=True, slots=True)
-class StoppedNode(Silent):
+class StoppedNode(SilentResult):
     """The node has stopped after a signal."""
 
     peer: str
@@ -81,7 +81,7 @@ class Log:
         self.as_json = as_json
         self.background = background
 
-    def say(self, event: str, words: str, **facts: Any) -> None:
+    def emit(self, event: str, words: str, **facts: Any) -> None:
         """Log an event, as the message `words` or as JSON with the fields `facts`."""
         time = dt.datetime.now(dt.UTC).isoformat(timespec="milliseconds")
         if self.as_json:
@@ -89,7 +89,7 @@ class Log:
         else:
             note(words if self.background is None else f"{time} {words}")
         if self.background is not None:
-            self.background.written()
+            self.background.rotate_log_if_full()
 
     def install(self) -> None:
         """Route the warnings of the `wetware` logger to this log."""
@@ -106,10 +106,10 @@ class _WarningHandler(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         message = record.getMessage()
-        self._log.say("warning", message, message=message)
+        self._log.emit("warning", message, message=message)
 
 
-class _MetaParamType(Kind):
+class _MetaParamType(TextParamType):
     name = "key=value"
 
     def read(self, text: str) -> str:
@@ -125,14 +125,14 @@ class _MetaParamType(Kind):
 )
 @click.option(
     "--listen",
-    type=ADDRESS_TO_LISTEN,
+    type=LISTEN_ADDRESS,
     metavar="HOST:PORT",
     help="The address to listen on; by default loopback, or all interfaces with a cluster key. Port 0 picks "
     "a free port.",
 )
 @click.option(
     "--advertise",
-    type=ADDRESS_TO_LISTEN,
+    type=LISTEN_ADDRESS,
     metavar="HOST[:PORT]",
     help="The address to advertise to other nodes.",
 )
@@ -195,7 +195,7 @@ class _MetaParamType(Kind):
 )
 @click.option(
     "--metrics",
-    type=ADDRESS_TO_LISTEN,
+    type=LISTEN_ADDRESS,
     metavar="HOST:PORT",
     help="Serve /metrics (for Prometheus), /healthz and /readyz at this address.",
 )
@@ -236,13 +236,13 @@ def start(
             return forked
         background = forked
     if log_format == "json":
-        ctx.meta[JSON] = True
-    log = Log(as_json=bool(ctx.meta.get(JSON)), background=background)
+        ctx.meta[JSON_FLAG_KEY] = True
+    log = Log(as_json=bool(ctx.meta.get(JSON_FLAG_KEY)), background=background)
     log.install()
     http, tcp = pop_network_options(options)
     stopped = asyncio.run(_serve(log, http=http, tcp=tcp, **options))
     if background is not None:
-        ctx.meta[JSON] = False  # already logged, and the log may contain only events
+        ctx.meta[JSON_FLAG_KEY] = False  # already logged, and the log may contain only events
     return stopped
 
 
@@ -271,7 +271,7 @@ async def _serve(
     grace: float,
 ) -> StoppedNode:
     from wetware import Node
-    from wetware.cli.loop_errors import LoopErrorHandler, raise_open_files
+    from wetware.cli.loop_errors import LoopErrorHandler, raise_open_file_limit
     from wetware.cli.membership_log import log_membership_events
     from wetware.cli.policy_file import PolicyFile
     from wetware.cluster.keys.key_paths import load_ring
@@ -279,9 +279,9 @@ async def _serve(
     from wetware.wasm.installation import guard_imports
 
     def warn(message: str) -> None:
-        log.say("warning", message, message=message)
+        log.emit("warning", message, message=message)
 
-    asyncio.get_running_loop().set_exception_handler(LoopErrorHandler(warn, raise_open_files()))
+    asyncio.get_running_loop().set_exception_handler(LoopErrorHandler(warn, raise_open_file_limit()))
     key_path = find_cluster_key_file(cluster_key)
     ring = None if key_path is None else load_ring(key_path)
     policy_file = None if policy is None else PolicyFile(policy)
@@ -324,20 +324,20 @@ async def _serve(
                 _log_started(log, cluster, ring)
                 notify_service_manager("READY=1", f"STATUS={cluster.me} listens on {cluster.address}")
                 async with _serve_metrics(log, metrics, node, cluster, stop), asyncio.TaskGroup() as tasks:
-                    watching = [tasks.create_task(log_membership_events(log.say, cluster))]
+                    watching = [tasks.create_task(log_membership_events(log.emit, cluster))]
                     if key_path is not None:
                         watching.append(tasks.create_task(_watch_key_file(log, cluster, key_path)))
                     if policy_file is not None:
-                        watching.append(tasks.create_task(policy_file.follow(cluster.use_policy, log.say)))
+                        watching.append(tasks.create_task(policy_file.follow(cluster.use_policy, log.emit)))
                     received = await stop
                     notify_service_manager("STOPPING=1")
-                    log.say(
+                    log.emit(
                         "stopping", f"{received.name}: ending processes and leaving", signal=received.name
                     )
                     await cluster.drain(grace)
                     for task in watching:
                         task.cancel()
-            log.say("stopped", "stopped", peer=str(cluster.me))
+            log.emit("stopped", "stopped", peer=str(cluster.me))
     return StoppedNode(str(cluster.me), received.name)
 
 
@@ -346,7 +346,7 @@ def _log_started(log: Log, cluster: Cluster, ring: KeyRing | None) -> None:
         reach = "for this user on this machine only, because there is no cluster key"
     else:
         reach = f"for anyone with the cluster key {ring.keys[0].id.hex()}"
-    log.say(
+    log.emit(
         "started",
         f"{cluster.me} listens on {cluster.address} {reach}",
         peer=str(cluster.me),
@@ -380,12 +380,12 @@ async def _watch_key_file(log: Log, cluster: Cluster, path: Path) -> None:
         try:
             ring = load_ring(path)
         except LocalError as error:
-            log.say("warning", f"keeping the previous cluster key: {error}", message=str(error))
+            log.emit("warning", f"keeping the previous cluster key: {error}", message=str(error))
             continue
         cluster.use_ring(ring)
         names = [key.id.hex() for key in ring.keys]
         others = f", and accepts {', '.join(names[1:])}" if names[1:] else ""
-        log.say("key", f"uses the cluster key {names[0]} from now on{others}", keys=names)
+        log.emit("key", f"uses the cluster key {names[0]} from now on{others}", keys=names)
 
 
 @contextlib.contextmanager
@@ -460,5 +460,5 @@ async def _serve_metrics(
     wanted = parse_address(address, default_port=0)
     async with metrics_server(wanted, node, cluster, stop.done) as server:
         bound = Address(wanted.host, server.port)
-        log.say("metrics", f"serving metrics at http://{bound}/metrics", address=str(bound))
+        log.emit("metrics", f"serving metrics at http://{bound}/metrics", address=str(bound))
         yield

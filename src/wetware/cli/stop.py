@@ -14,11 +14,11 @@ import click
 from wetware.cli.app import json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.completing import complete_node
+from wetware.cli.connection_options import ns_option
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import ns_option
 from wetware.cli.nodes import NodeRow, find_node, short_names
 from wetware.cli.options import DURATION
-from wetware.cli.results import Silent
+from wetware.cli.results import SilentResult
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ Without a minimum, `ww stop b` could stop any node whose id starts with "b" whil
 
 
 @dataclass(frozen=True, slots=True)
-class StoppedNodes(Silent):
+class StoppedNodes(SilentResult):
     """The peer ids of the stopped nodes."""
 
     peers: Sequence[str]
@@ -108,7 +108,7 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
         return list(here.values())
     found = {}
     for name in names:
-        by_prefix = [row for row in rows if row.tail.startswith(name) or row.peer.startswith(name)]
+        by_prefix = [row for row in rows if row.id_suffix.startswith(name) or row.peer.startswith(name)]
         if len(by_prefix) == 1 and len(name) >= _MIN_PREFIX_LENGTH:
             row = by_prefix[0]
         else:
@@ -117,7 +117,7 @@ def _select_nodes(here: dict[str, Entry], names: Sequence[str], *, everyone: boo
             raise CommandError(
                 f"cannot stop {name}: it runs on another machine ({row.host}) or as another user",
                 exit_code=ExitCode.USAGE,
-                hint=f"on that machine, run: ww stop {row.tail[:6]}",
+                hint=f"on that machine, run: ww stop {row.id_suffix[:6]}",
             )
         found[row.peer] = here[row.peer]
     return list(found.values())
@@ -127,12 +127,12 @@ def _list_cluster_nodes(ns: str) -> list[NodeRow]:
     """Return the cluster's nodes as seen by a local node, or an empty list if none responds."""
     from wetware.cli.fleet import fleet
 
-    async def ask() -> list[NodeRow]:
+    async def query() -> list[NodeRow]:
         options: dict[str, Any] = {"peers": (), "ns": ns, "cluster_key": None, "timeout": 5.0}
         async with fleet(**options) as cluster:
             return cluster.rows
 
     try:
-        return asyncio.run(ask())
+        return asyncio.run(query())
     except WetwareError:
         return []

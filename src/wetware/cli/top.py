@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, Literal
 import click
 
 from wetware.base.units import format_size
-from wetware.cli.app import JSON, json_option
+from wetware.cli.app import JSON_FLAG_KEY, json_option
 from wetware.cli.completing import complete_process
+from wetware.cli.connection_options import client_options
 from wetware.cli.control import TARGET
 from wetware.cli.exit_codes import ExitCode
-from wetware.cli.joining import client_options
 from wetware.cli.nodes import where_option
 from wetware.cli.options import DURATION
-from wetware.cli.results import Block, Table, Text, counted
+from wetware.cli.results import Block, Table, Text, pluralize
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.cli.nodes import NodeRow, Target
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["CpuSample", "Usage", "process_subtree", "shares", "top"]
+__all__ = ["CpuSample", "Usage", "compute_cpu_usage", "process_subtree", "top"]
 
 MIN_INTERVAL_SECONDS = 0.1
 MAX_ROWS = 20
@@ -68,8 +68,8 @@ class CpuSample:
         total = sum(usage.share for usage in self.usages)
         memory = sum(usage.info.memory for usage in self.usages)
         head = (
-            f"{counted(len(self.usages), 'process', 'processes')} on "
-            f"{counted(self.nodes - len(self.silent), 'node', 'nodes')}, "
+            f"{pluralize(len(self.usages), 'process', 'processes')} on "
+            f"{pluralize(self.nodes - len(self.silent), 'node', 'nodes')}, "
             f"{total * 100:.0f} % of a processor, {format_size(memory)}"
         )
         if self.silent:
@@ -101,7 +101,7 @@ class CpuSample:
         }
 
 
-def shares(
+def compute_cpu_usage(
     rows: Iterable[NodeRow],
     before: Mapping[str, Sequence[ProcessInfo]],
     after: Mapping[str, Sequence[ProcessInfo]],
@@ -156,7 +156,7 @@ def top(
     **options: Any,
 ) -> CpuSample:
     """Show the busiest processes of the cluster, or PID and its descendants, until Ctrl-C."""
-    once = once or bool(ctx.meta.get(JSON)) or not sys.stdout.isatty()
+    once = once or bool(ctx.meta.get(JSON_FLAG_KEY)) or not sys.stdout.isatty()
     return asyncio.run(_watch(target, max(interval, MIN_INTERVAL_SECONDS), once, where, options))
 
 
@@ -167,7 +167,7 @@ async def _watch(
     from wetware.cli.render import show
 
     async with fleet(**options) as cluster:
-        rows = cluster.chosen([], where)
+        rows = cluster.select_nodes([], where)
         if target is not None:
             process = await cluster.process(target)
             rows = [row for row in cluster.rows if row.peer == process.node.peer]
@@ -196,4 +196,4 @@ def _sample(
 ) -> CpuSample:
     if target is not None:
         after = {peer: process_subtree(infos, target.pid) for peer, infos in after.items()}
-    return CpuSample(shares(rows, before, after, passed), cluster.short, len(rows), silent)
+    return CpuSample(compute_cpu_usage(rows, before, after, passed), cluster.short, len(rows), silent)

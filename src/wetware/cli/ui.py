@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import click
 
-from wetware.cli.joining import ADDRESS_TO_LISTEN, client_options, connected
+from wetware.cli.connection_options import LISTEN_ADDRESS, client_options, connected
 from wetware.cli.render import note
-from wetware.cli.results import Silent
+from wetware.cli.results import SilentResult
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def __getattr__(name: str) -> Any:
 
 
 @dataclass(frozen=True, slots=True)
-class Shown(Silent):
+class UiResult(SilentResult):
     """The result of `ww ui`, which runs until Ctrl-C."""
 
     stream: Literal["stdout", "stderr"] = "stderr"
@@ -44,7 +44,7 @@ class Shown(Silent):
 @click.command(short_help="Show the cluster in a browser.", epilog="Example: ww ui --open")
 @click.option(
     "--listen",
-    type=ADDRESS_TO_LISTEN,
+    type=LISTEN_ADDRESS,
     metavar="HOST:PORT",
     default="127.0.0.1:0",
     help="The loopback address to listen on; by default a free port.",
@@ -52,7 +52,7 @@ class Shown(Silent):
 @click.option("--open", "opens", is_flag=True, help="Open the page in a browser.")
 @click.option("--approvals-only", is_flag=True, help="Only list and answer approval requests.")
 @client_options
-def ui(*, listen: str, opens: bool, approvals_only: bool, **options: Any) -> Shown:
+def ui(*, listen: str, opens: bool, approvals_only: bool, **options: Any) -> UiResult:
     """Show the cluster's problems, work, nodes and processes in a browser, until Ctrl-C.
 
     You can retry and cancel jobs, answer approval requests, and pause and kill processes. Without a cluster,
@@ -62,20 +62,20 @@ def ui(*, listen: str, opens: bool, approvals_only: bool, **options: Any) -> Sho
     ssh -L 8080:127.0.0.1:8080 HOST ww ui --listen 127.0.0.1:8080
     """
     asyncio.run(_serve(listen, opens, approvals_only, options))
-    return Shown()
+    return UiResult()
 
 
 async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[str, Any]) -> None:
-    from wetware.cli.approve import of_cluster
+    from wetware.cli.approve import cluster_approval_source
     from wetware.cli.fleet import Fleet
     from wetware.cli.http_server import HttpServer
     from wetware.cli.nodes import NodeRow
-    from wetware.cli.ui_programs import Programs
+    from wetware.cli.ui_programs import ProgramViews
     from wetware.cli.ui_server import Page
-    from wetware.cluster.environment import usual_peers
+    from wetware.cluster.environment import default_peers
     from wetware.cluster.net.addresses import parse_address
     from wetware.cluster.net.dialer import UnreachableError
-    from wetware.leashes.approvals.doors import Doors
+    from wetware.leashes.approvals.control_sockets import ControlConnections
 
     address = parse_address(listen, default_port=0)
     if not address.is_loopback:
@@ -84,22 +84,22 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
         )
     token = secrets.token_urlsafe(24)
     hosts: list[str] = []
-    async with Doors() as sockets, contextlib.AsyncExitStack() as stack:
+    async with ControlConnections() as sockets, contextlib.AsyncExitStack() as stack:
         cluster, requests = None, None
         try:
             client = await stack.enter_async_context(connected(reconnect=True, **options))
         except UnreachableError:  # the user's local programs can be shown without a node
-            if options["peers"] or usual_peers():
+            if options["peers"] or default_peers():
                 raise
         else:
-            requests = of_cluster(client)
+            requests = cluster_approval_source(client)
             # An account that only answers approval requests may not even list the nodes.
             approvals_only = approvals_only or not client.session.view
             if not approvals_only:
                 cluster = Fleet(
                     client, [NodeRow.of(each) for each in await client.nodes()], options["timeout"]
                 )
-        page = Page(cluster, token, hosts, Programs(sockets, requests), approvals_only=approvals_only)
+        page = Page(cluster, token, hosts, ProgramViews(sockets, requests), approvals_only=approvals_only)
         async with HttpServer(address, page.answer) as server:
             host = f"[{address.host}]" if ":" in address.host else address.host
             hosts += [f"{name}:{server.port}" for name in (host, "localhost")]

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.cli.nodes import parse_target
 from wetware.cli.ps import in_tree_order
-from wetware.cli.results import counted
-from wetware.cli.top import shares
+from wetware.cli.results import pluralize
+from wetware.cli.top import compute_cpu_usage
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -46,7 +46,7 @@ class ClusterViews:
         found, unreachable = await fleet.processes(rows)
         now = time.monotonic()
         (then, before), self._previous = self._previous, (now, found)
-        usages = shares(rows, before, found, max(now - then, MIN_SAMPLE_SECONDS)) if before else []
+        usages = compute_cpu_usage(rows, before, found, max(now - then, MIN_SAMPLE_SECONDS)) if before else []
         share = {(usage.row.peer, usage.info.pid): usage.share for usage in usages}
         errors = {each.row.peer: each.why for each in unreachable}
         processes = [
@@ -75,14 +75,14 @@ class ClusterViews:
                 "processes": len(found.get(row.peer, ())),
                 "share": sum(usage.share for usage in usages if usage.row is row),
                 "store": row.has_store,
-                "votes": row.votes,
+                "votes": row.is_voter,
                 "why": errors.get(row.peer, ""),
             }
             for row in rows
         ]
         return {
-            "summary": f"{counted(len(processes), 'process', 'processes')} on "
-            f"{counted(len(rows), 'node', 'nodes')}, {sum(share.values()) * 100:.0f} % CPU",
+            "summary": f"{pluralize(len(processes), 'process', 'processes')} on "
+            f"{pluralize(len(rows), 'node', 'nodes')}, {sum(share.values()) * 100:.0f} % CPU",
             "problem": "; ".join(f"{name(peer)}: {error}" for peer, error in errors.items()),
             "processes": processes,
             "nodes": nodes,
@@ -103,7 +103,7 @@ class ClusterViews:
         async def list_blobs(node: RemoteNode) -> list[Blob]:
             return await blobs_of(node.session).list()
 
-        found, _ = await self._fleet.ask_all(self._fleet.rows, list_blobs)
+        found, _ = await self._fleet.query_all(self._fleet.rows, list_blobs)
         blobs: dict[str, dict[str, Any]] = {}
         for peer, stored in found.items():
             for blob in stored:
@@ -115,7 +115,7 @@ class ClusterViews:
 
     async def output(self, target: str) -> dict[str, Any]:
         """Return the end of the output that a node has captured for the process `PID@NODE`."""
-        process = await self._fleet.named(parse_target(target))
+        process = await self._fleet.reconnecting_process(parse_target(target))
         text = ""
         for stderr in (False, True):
             tail, offset = b"", 0
@@ -130,7 +130,7 @@ class ClusterViews:
     async def act(self, action: str, target: Target) -> None:
         """Apply one of `PROCESS_ACTIONS` to a process."""
         if action == "kill":
-            await (await self._fleet.named(target)).kill()
+            await (await self._fleet.reconnecting_process(target)).kill()
         else:
             process = await self._fleet.process(target)
             await (process.pause() if action == "pause" else process.resume())

@@ -7,22 +7,22 @@ import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.approvals.doors import Doors
-from wetware.leashes.approvals.sources import Several
+from wetware.leashes.approvals.control_sockets import ControlConnections
+from wetware.leashes.approvals.sources import MergedSource
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from wetware.leashes.approvals.doors import Door
-    from wetware.leashes.approvals.question import Source
+    from wetware.leashes.approvals.control_sockets import ControlConnection
+    from wetware.leashes.approvals.question import ApprovalSource
 
-__all__ = ["Programs"]
+__all__ = ["ProgramViews"]
 
 LIST_TIMEOUT_SECONDS: Final = 2.0
-_CLOSED: Final = "that approval request is no longer open"
+_APPROVAL_CLOSED_MESSAGE: Final = "that approval request is no longer open"
 
 
-class Programs:
+class ProgramViews:
     """The approval requests addressed to this user, and the leashes of their programs on this machine.
 
     Args:
@@ -30,17 +30,17 @@ class Programs:
         cluster: the approval requests of the cluster, if there is one.
     """
 
-    def __init__(self, doors: Doors, cluster: Source | None = None) -> None:
+    def __init__(self, doors: ControlConnections, cluster: ApprovalSource | None = None) -> None:
         self._sockets = doors
-        self._found: Mapping[str, Door] = {}
+        self._found: Mapping[str, ControlConnection] = {}
         self._cluster = {} if cluster is None else {"the cluster": cluster}
-        self._requests = Several(
+        self._requests = MergedSource(
             lambda: {**{name: each.questions for name, each in self._found.items()}, **self._cluster}
         )
 
     async def state(self) -> dict[str, Any]:
         """Return the open requests, the sources that did not respond, and the leashes."""
-        self._found = await self._sockets.look()
+        self._found = await self._sockets.rescan()
         requests, *leashes = await asyncio.gather(
             self._requests.list(), *(_leashes(name, each) for name, each in self._found.items())
         )
@@ -65,7 +65,7 @@ class Programs:
         if reason:
             request = next((each for each in await self._requests.list() if each.id == question), None)
             if request is None:
-                raise LocalError(_CLOSED)
+                raise LocalError(_APPROVAL_CLOSED_MESSAGE)
             # To a function that called `ask`, a mapping would be true even if it said no.
             if not request.approval or not isinstance(answer, bool):
                 raise LocalError(
@@ -73,7 +73,7 @@ class Programs:
                 )
             answer = {"approved": answer, "reason": reason}
         if not await self._requests.answer(question, answer):
-            raise LocalError(_CLOSED)
+            raise LocalError(_APPROVAL_CLOSED_MESSAGE)
 
     async def revoke(self, key: str) -> None:
         """Revoke a leash by its key in `state`, or all leashes if the key is empty."""
@@ -82,7 +82,7 @@ class Programs:
         await asyncio.gather(*(each.leashes.revoke(id=leash) for each in sockets))
 
 
-async def _leashes(program: str, socket: Door) -> list[dict[str, Any]]:
+async def _leashes(program: str, socket: ControlConnection) -> list[dict[str, Any]]:
     try:
         async with asyncio.timeout(LIST_TIMEOUT_SECONDS):
             found = (await socket.leashes.list()).leashes

@@ -26,14 +26,14 @@ from wetware.cli.health import ClusterHealth
 from wetware.cli.http_server import Request, Response
 from wetware.cli.nodes import parse_target
 from wetware.cli.ui_cluster import PROCESS_ACTIONS, ClusterViews
-from wetware.cli.ui_work import WORK_ACTIONS, NotFoundError, Subject, WorkViews
+from wetware.cli.ui_work import WORK_ACTIONS, NotFoundError, WorkItemRef, WorkViews
 from wetware.errors import LocalError, WetwareError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 
     from wetware.cli.fleet import Fleet
-    from wetware.cli.ui_programs import Programs
+    from wetware.cli.ui_programs import ProgramViews
 
 __all__ = ["Page"]
 
@@ -102,7 +102,7 @@ class Page:
         cluster: Fleet | None,
         token: str,
         hosts: Sequence[str],
-        programs: Programs | None = None,
+        programs: ProgramViews | None = None,
         *,
         approvals_only: bool = False,
     ) -> None:
@@ -169,7 +169,7 @@ class Page:
                 }
                 return await self._views.health.page(**query, offset=int(offset))
             case "GET", "/detail":
-                return await self._views.work.describe(Subject.parse(fields))
+                return await self._views.work.describe(WorkItemRef.parse(fields))
             case "GET", "/work":
                 return await self._views.work.summary()
             case "GET", "/store":
@@ -246,9 +246,11 @@ class Page:
         if self._programs is not None and what == "take back":
             return self._programs.revoke(str(fields["leash"]))
         if what == "answer function":
-            return self._views.work.answer(Subject.parse(fields), str(fields["address"]), str(fields["text"]))
+            return self._views.work.answer(
+                WorkItemRef.parse(fields), str(fields["address"]), str(fields["text"])
+            )
         if what in WORK_ACTIONS:
-            return self._views.work.act(what, Subject.parse(fields))
+            return self._views.work.act(what, WorkItemRef.parse(fields))
         if what in PROCESS_ACTIONS:
             return self._views.cluster.act(what, parse_target(fields["process"]))
         raise ValueError(what)

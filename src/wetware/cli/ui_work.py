@@ -17,17 +17,17 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.access import ClientAccess
 from wetware.work.core.functions import (
-    ANSWER,
-    ENDED,
-    FUNCTION,
-    FUNCTIONS,
-    GIVEN,
+    ANSWER_PREFIX,
+    DEFINITION_PREFIX,
+    FUNCTION_PREFIX,
+    FUNCTIONS_QUEUE,
+    RESULT_PREFIX,
     Function,
-    Given,
-    functions_of,
-    waits_in,
+    FunctionDefinition,
+    functions_prefix,
+    open_waits,
 )
-from wetware.work.core.records import DONE, JOB, Job, Place
+from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, Job, RecordKey
 from wetware.work.functions import Functions
 from wetware.work.jobs import Jobs
 from wetware.work.services import Service
@@ -39,12 +39,12 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
     from wetware.schema.accounts_capnp import Monitor
     from wetware.work.access import Access
-    from wetware.work.core.timetable import Times
-    from wetware.work.core.waiting import Waiting
+    from wetware.work.core.timetable import Timetable
+    from wetware.work.core.waiting import WaitingReason
     from wetware.work.job_types import Attempt
     from wetware.work.jobs import JobResult
 
-__all__ = ["WORK_ACTIONS", "NotFoundError", "Subject", "WorkViews"]
+__all__ = ["WORK_ACTIONS", "NotFoundError", "WorkItemRef", "WorkViews"]
 
 T = TypeVar("T")
 
@@ -69,7 +69,7 @@ class NotFoundError(LocalError):
     """The requested object does not exist."""
 
 
-class Subject(NamedTuple):
+class WorkItemRef(NamedTuple):
     """A job, function, service or schedule.
 
     Attributes:
@@ -85,7 +85,7 @@ class Subject(NamedTuple):
     name: str
 
     @classmethod
-    def parse(cls, fields: Mapping[str, Any]) -> Subject:
+    def parse(cls, fields: Mapping[str, Any]) -> WorkItemRef:
         """Read a subject from the fields of a request."""
         return cls(*(str(fields.get(name, "")) for name in cls._fields))
 
@@ -98,18 +98,18 @@ class _OperatorAccess:
         self._account = account
 
     async def work(self, call: Callable[[Store], Awaitable[T]], /) -> T:
-        async def through(monitor: Monitor) -> T:
+        async def via_monitor(monitor: Monitor) -> T:
             return await call(Store((await monitor.work(account=self._account)).records))
 
-        return await self._health.ask_monitor(through)
+        return await self._health.call_monitor(via_monitor)
 
     async def blobs(self, call: Callable[[Blobs], Awaitable[T]], /) -> T:
-        async def through(monitor: Monitor) -> T:
+        async def via_monitor(monitor: Monitor) -> T:
             return await call(Blobs((await monitor.work(account=self._account)).blobs))
 
-        return await self._health.ask_monitor(through)
+        return await self._health.call_monitor(via_monitor)
 
-    async def refusal(self, _spec: object, /) -> str:
+    async def refusal_reason(self, _spec: object, /) -> str:
         return ""  # the page declares no work
 
 
@@ -124,21 +124,21 @@ class WorkViews:
     def __init__(self, health: ClusterHealth, content_url: Callable[[Mapping[str, str]], str]) -> None:
         self._health = health
         self._content_url = content_url
-        self._last_result: tuple[tuple[Subject, int], JobResult] | None = None
+        self._last_result: tuple[tuple[WorkItemRef, int], JobResult] | None = None
 
-    def _access(self, subject: Subject) -> Access:
+    def _access(self, subject: WorkItemRef) -> Access:
         if subject.account in ("", self._health.account):
             return ClientAccess(self._health.fleet.client)
         return _OperatorAccess(self._health, subject.account)
 
-    def _queue(self, subject: Subject) -> Jobs:
-        return Jobs(self._access(subject), FUNCTIONS if subject.kind == "function" else subject.queue)
+    def _queue(self, subject: WorkItemRef) -> Jobs:
+        return Jobs(self._access(subject), FUNCTIONS_QUEUE if subject.kind == "function" else subject.queue)
 
-    async def _record(self, subject: Subject, kind: str) -> Item | None:
+    async def _record(self, subject: WorkItemRef, kind: str) -> Item | None:
         key = f"{self._queue(subject).name}/{kind}{subject.name}"
         return await self._access(subject).work(lambda records: records.get(key))
 
-    async def describe(self, subject: Subject) -> dict[str, Any]:
+    async def describe(self, subject: WorkItemRef) -> dict[str, Any]:
         """Return the details of a subject. Raises `NotFoundError`."""
         views = {
             "job": self._job,
@@ -150,7 +150,7 @@ class WorkViews:
             raise NotFoundError(f"unknown kind {subject.kind[:40]!r}: use one of {', '.join(views)}")
         return await views[subject.kind](subject)
 
-    def _reason(self, waiting: Waiting) -> dict[str, Any]:
+    def _reason(self, waiting: WaitingReason) -> dict[str, Any]:
         return {"text": self._health.with_names(str(waiting)), "since": _time(waiting.since)}
 
     def _attempts(self, attempts: Iterable[Attempt]) -> list[dict[str, Any]]:
@@ -166,8 +166,8 @@ class WorkViews:
         ]
 
     # --- results
-    async def _result(self, subject: Subject) -> JobResult | None:
-        record = await self._record(subject, ENDED if subject.kind == "function" else DONE)
+    async def _result(self, subject: WorkItemRef) -> JobResult | None:
+        record = await self._record(subject, RESULT_PREFIX if subject.kind == "function" else DONE_PREFIX)
         if record is None:
             return None
         # Without this cache, each refresh and each picture would fetch a result of many megabytes again.
@@ -178,7 +178,7 @@ class WorkViews:
             self._last_result = (subject, result.version), result
         return self._last_result[1]
 
-    def _describe_result(self, subject: Subject, result: JobResult) -> dict[str, Any]:
+    def _describe_result(self, subject: WorkItemRef, result: JobResult) -> dict[str, Any]:
         def url(**part: str) -> str:
             return self._content_url({**subject._asdict(), "version": str(result.version), **part})
 
@@ -211,7 +211,7 @@ class WorkViews:
 
     async def content(self, fields: Mapping[str, str]) -> bytes:
         """Return a picture or file of a result. Raises `NotFoundError` if the result has changed."""
-        result = await self._result(Subject.parse(fields))
+        result = await self._result(WorkItemRef.parse(fields))
         if result is None or str(result.version) != fields["version"]:
             raise NotFoundError("this result was replaced or removed: reload the page")
         if "file" in fields:
@@ -220,7 +220,7 @@ class WorkViews:
         return content.encode(errors="replace") if isinstance(content, str) else content
 
     # --- the views
-    async def _job(self, subject: Subject) -> dict[str, Any]:
+    async def _job(self, subject: WorkItemRef) -> dict[str, Any]:
         state = await self._queue(subject).state(subject.name)
         if state is None:
             raise NotFoundError(f"queue {subject.queue!r} has no job {subject.name!r}")
@@ -231,7 +231,7 @@ class WorkViews:
         }
         if (result := await self._result(subject)) is not None:
             return view | self._describe_result(subject, result) | {"item": _format(result.item)}
-        if (record := await self._record(subject, JOB)) is not None:
+        if (record := await self._record(subject, JOB_PREFIX)) is not None:
             try:
                 job = Job.read(record.value)
             except LocalError:  # `reasons` has the error
@@ -239,23 +239,25 @@ class WorkViews:
             view |= {"item": f"blob {job.large}" if job.large else _format(job.item), "due": _time(job.due)}
         return view
 
-    async def _function(self, subject: Subject) -> dict[str, Any]:
+    async def _function(self, subject: WorkItemRef) -> dict[str, Any]:
         # The function is read first: if it ends meanwhile, its result is found next.
-        record = await self._record(subject, FUNCTION)
+        record = await self._record(subject, FUNCTION_PREFIX)
         if record is None:
             if (result := await self._result(subject)) is None:
                 raise NotFoundError(f"there is no function {subject.name!r}")
             return self._describe_result(subject, result) | {"attempts": self._attempts(result.attempts)}
         function, access = Function.read(record.value), self._access(subject)
-        stored = await self._record(subject, GIVEN)
-        given = Given() if stored is None else Given.read(stored.value)
+        stored = await self._record(subject, DEFINITION_PREFIX)
+        given = FunctionDefinition() if stored is None else FunctionDefinition.read(stored.value)
         stdout, stderr = await Functions(access).output(subject.name) or ("", "")
 
         async def answered(records: Store) -> set[str]:
-            prefix = f"{FUNCTIONS}/{ANSWER}{subject.name}/"
+            prefix = f"{FUNCTIONS_QUEUE}/{ANSWER_PREFIX}{subject.name}/"
             return {item.key.removeprefix(prefix) async for item in records.items(prefix)}
 
-        place = Place(functions_of(subject.account or self._health.account), FUNCTION, subject.name)
+        place = RecordKey(
+            functions_prefix(subject.account or self._health.account), FUNCTION_PREFIX, subject.name
+        )
         done, reasons = await access.work(answered), await self._queue(subject).waiting()
         return {
             "state": "running" if function.holder else "suspended" if function.turn else "waiting",
@@ -266,17 +268,17 @@ class WorkViews:
             "warnings": [self._health.with_names(str(each)) for each in function.warnings],
             "waits": [
                 {"key": w.id, "to": w.to, "what": w.what, "since": _time(w.since), "address": w.address}
-                for w in waits_in(place, function)
+                for w in open_waits(place, function)
                 if w.number not in done
             ],
-            "reasons": [self._reason(each) for each in reasons if each.covers(FUNCTION, subject.name)],
+            "reasons": [self._reason(each) for each in reasons if each.covers(FUNCTION_PREFIX, subject.name)],
             "source": given.source[:MAX_VALUE_LENGTH],
             "item": _format(given.arguments),
             "stdout": stdout,
             "stderr": stderr,
         }
 
-    async def _service(self, subject: Subject) -> dict[str, Any]:
+    async def _service(self, subject: WorkItemRef) -> dict[str, Any]:
         state, health = await Service(self._access(subject), subject.name).state(), self._health
         replicas = [
             asdict(each) | {"node": health.name(each.process.partition("@")[2])} for each in state.copies
@@ -291,12 +293,12 @@ class WorkViews:
             "replicas": replicas,
         }
 
-    async def _times(self, subject: Subject) -> Times:
+    async def _times(self, subject: WorkItemRef) -> Timetable:
         if (schedule := (await self._queue(subject).schedules()).get(subject.name)) is None:
             raise NotFoundError(f"queue {subject.queue!r} has no schedule {subject.name!r}")
         return schedule
 
-    async def _schedule(self, subject: Subject) -> dict[str, Any]:
+    async def _schedule(self, subject: WorkItemRef) -> dict[str, Any]:
         schedule = await self._times(subject)
         return {
             "every": _time(schedule.every),
@@ -315,7 +317,9 @@ class WorkViews:
             )
         for name in await client.queues():
             counts = Counter[str]()
-            async for each in (client.functions if name == FUNCTIONS else await client.jobs(name)).states():
+            async for each in (
+                client.functions if name == FUNCTIONS_QUEUE else await client.jobs(name)
+            ).states():
                 counts[each.state] += 1
                 if counts.total() == MAX_COUNTED_JOBS:
                     break
@@ -325,7 +329,7 @@ class WorkViews:
         return {"work": rows}
 
     # --- actions
-    async def answer(self, subject: Subject, address: str, text: str) -> None:
+    async def answer(self, subject: WorkItemRef, address: str, text: str) -> None:
         """Answer a function's `expect` as `ww function answer` does: with JSON, or else with the text."""
         try:
             value = json.loads(text)
@@ -333,7 +337,7 @@ class WorkViews:
             value = text
         await Functions(self._access(subject)).answer(address, value)
 
-    async def act(self, action: str, subject: Subject) -> None:
+    async def act(self, action: str, subject: WorkItemRef) -> None:
         """Apply one of `WORK_ACTIONS`. Raises `LocalError` if it does not apply to the subject's state."""
         queue, name, changed = self._queue(subject), subject.name, 1
         match subject.kind, action:

@@ -8,12 +8,12 @@ import time
 from types import TracebackType
 from typing import TYPE_CHECKING, Self
 
-from wetware.cli.render import is_rich, note, transient
+from wetware.cli.render import is_rich, note, show_transient_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["Waiting"]
+__all__ = ["WaitIndicator"]
 
 TICK_SECONDS: float = 1.0
 """How often to update the elapsed time."""
@@ -23,7 +23,7 @@ LONG_WAIT_SECONDS: float = 5.0
 """If a wait takes longer than this, its duration is printed when it ends."""
 
 
-class Waiting:
+class WaitIndicator:
     """Shows a status message while a slow operation is in progress.
 
     Use it as a context manager. Leaving the block ends the wait.
@@ -90,5 +90,5 @@ class Waiting:
         while not self._ended.wait(TICK_SECONDS):
             part = progress()
             share = "" if part is None else f", about {100 * part:.0f} %"
-            transient(f"{time.monotonic() - self._started:.0f} s{share}")
-        transient("")
+            show_transient_line(f"{time.monotonic() - self._started:.0f} s{share}")
+        show_transient_line("")

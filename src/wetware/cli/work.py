@@ -14,22 +14,22 @@ import click
 from wetware.base.units import format_duration
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
+from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.function_table import FunctionTable, PartialOutput
-from wetware.cli.joining import client_options, connected
 from wetware.cli.ps import format_timestamp
 from wetware.cli.removal import Removal
 from wetware.cli.render import note
-from wetware.cli.results import Block, Table, Text, counted
-from wetware.work.core.functions import FUNCTIONS
-from wetware.work.core.timetable import EVERY
+from wetware.cli.results import Block, Table, Text, pluralize
+from wetware.work.core.functions import FUNCTIONS_QUEUE
+from wetware.work.core.timetable import SCHEDULE_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Mapping, Sequence
 
     from wetware.cluster_client import ClusterClient
-    from wetware.work.core.timetable import Times
-    from wetware.work.core.waiting import Waiting
+    from wetware.work.core.timetable import Timetable
+    from wetware.work.core.waiting import WaitingReason
     from wetware.work.jobs import JobResult, Jobs, JobState
 
 __all__ = [
@@ -125,7 +125,7 @@ def describe_waiting(job: JobState) -> str:
     return "; ".join(reasons)
 
 
-def _describe_times(times: Times) -> str:
+def _describe_times(times: Timetable) -> str:
     return f"every {format_duration(times.every)}" if times.every else f"{times.cron} ({times.zone})"
 
 
@@ -134,8 +134,8 @@ class JobList:
     """The jobs of a queue, and its schedules."""
 
     jobs: Sequence[JobState]
-    schedules: Mapping[str, Times]
-    waiting: Sequence[Waiting] = ()
+    schedules: Mapping[str, Timetable]
+    waiting: Sequence[WaitingReason] = ()
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -160,7 +160,11 @@ class JobList:
         times = [
             (key, _describe_times(each), format_timestamp(each.due)) for key, each in self.schedules.items()
         ]
-        held = [Text(f"{each.task} waits: {each}") for each in self.waiting if each.task.startswith(EVERY)]
+        held = [
+            Text(f"{each.task} waits: {each}")
+            for each in self.waiting
+            if each.task.startswith(SCHEDULE_PREFIX)
+        ]
         return [jobs, Table("schedules", ("key", "times", "next"), times), *held]
 
     def to_json(self) -> dict[str, object]:
@@ -197,7 +201,7 @@ def ls(*, queue: str | None, **options: Any) -> Queues | JobList | FunctionTable
 
     async def fetch() -> Queues | JobList | FunctionTable:
         async with connected(reconnect=True, **options) as client:
-            if queue == FUNCTIONS and (functions := [each async for each in client.functions.states()]):
+            if queue == FUNCTIONS_QUEUE and (functions := [each async for each in client.functions.states()]):
                 return FunctionTable(functions)
             if queue is not None:
                 jobs = await client.jobs(queue)
@@ -208,7 +212,7 @@ def ls(*, queue: str | None, **options: Any) -> Queues | JobList | FunctionTable
             found = {}
             for name in await client.queues():
                 states = [state.state async for state in (await client.jobs(name)).states()]
-                if name == FUNCTIONS:
+                if name == FUNCTIONS_QUEUE:
                     states += [each.state async for each in client.functions.states()]
                 found[name] = Counter[str](states)
             return Queues(found)
@@ -257,7 +261,7 @@ def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
 
     async def fetch() -> JobResult | PartialOutput | None:
         async with connected(reconnect=True, **options) as client:
-            if queue == FUNCTIONS:
+            if queue == FUNCTIONS_QUEUE:
                 if (written := await client.functions.output(key)) is not None:
                     return PartialOutput(*written)
                 if (result := await client.functions.result(key)) is not None:
@@ -290,7 +294,7 @@ class RetryResult:
 
     def blocks(self) -> Sequence[Block]:
         """Return a one-line summary."""
-        return [Text(f"{counted(self.count, 'job', 'jobs')} again")]
+        return [Text(f"{pluralize(self.count, 'job', 'jobs')} again")]
 
     def to_json(self) -> dict[str, object]:
         """Return the number."""
@@ -341,7 +345,7 @@ def rm(*, queue: str, keys: tuple[str, ...], everything: bool, **options: Any) -
             await _note_if_missing(client, queue)
             existing = {state.key async for state in jobs.states()}
             functions = None
-            if queue == FUNCTIONS and not existing:
+            if queue == FUNCTIONS_QUEUE and not existing:
                 jobs = functions = client.functions
                 existing = {state.name async for state in jobs.states()}
             if everything:

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.program_source import ProgramSource
     from wetware.wasm.loading.cid import Cid
 
-__all__ = ["Roaming", "Seen", "SeenByClient"]
+__all__ = ["ClientClusterView", "Roaming", "Seen"]
 
 MAX_CONCURRENT_QUERIES: Final = 16
 """The maximum number of nodes that are queried concurrently for a program's files."""
@@ -123,7 +123,7 @@ class Seen:
         return Roaming(self, ProgramSource(await program_bytes(program)), where=where, **spec)
 
 
-class SeenByClient(Seen):
+class ClientClusterView(Seen):
     """A client's view of a cluster, which survives the loss of the node that the client is connected to."""
 
     def __init__(self, client: ClusterClient) -> None:
@@ -220,19 +220,19 @@ class Roaming:
         Raises:
             NoNodeError: no node grants the volumes.
         """
-        from wetware.client.sent_directories import hashed_directories, missing_part
+        from wetware.client.sent_directories import hashed_directories, missing_fraction_at
 
         dirs = self._spawn["dirs"] = await hashed_directories(self._spawn["dirs"])
         asking = asyncio.Semaphore(MAX_CONCURRENT_QUERIES)
 
-        async def ask(peer: str) -> float | None:
+        async def query(peer: str) -> float | None:
             async with asking:
                 try:
-                    return await missing_part(dirs, await self._cluster.at(peer))
+                    return await missing_fraction_at(dirs, await self._cluster.at(peer))
                 except (BrokenError, RemoteError):
                     return 1.0  # the error resurfaces if a start is attempted there
 
-        parts = await asyncio.gather(*(ask(node.peer) for node in left))
+        parts = await asyncio.gather(*(query(node.peer) for node in left))
         found = {node.peer: part for node, part in zip(left, parts, strict=True) if part is not None}
         left[:] = [node for node in left if node.peer in found]
         if not left:

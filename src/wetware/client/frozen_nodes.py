@@ -21,11 +21,11 @@ from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection
-    from wetware.client.node_search import Reached
+    from wetware.client.node_search import NodeLogin
     from wetware.cluster.keys.identity import PeerId
     from wetware.schema.core_capnp import Session
 
-__all__ = ["KEEP_ALIVE", "Logins", "cut_frozen"]
+__all__ = ["KEEP_ALIVE", "LoggedInClient", "disconnect_frozen_nodes"]
 
 KEEP_ALIVE: Final = 1.5
 """Seconds of silence after which a node is pinged."""
@@ -37,17 +37,17 @@ QUERY_TIMEOUT_SECONDS: Final = 1.0
 """The timeout for querying another node."""
 
 
-class Logins(Protocol):
+class LoggedInClient(Protocol):
     """A client that is logged in at one or more nodes."""
 
     def logins(self) -> dict[PeerId, tuple[Session, Connection]]:
         """Return the sessions and their open connections, by peer id."""
 
-    async def another(self, silent: PeerId) -> Reached | None:
+    async def another(self, silent: PeerId) -> NodeLogin | None:
         """Return a login at a responsive node other than `silent`, or None if there is no such node."""
 
 
-async def cut_frozen(client: Logins) -> None:
+async def disconnect_frozen_nodes(client: LoggedInClient) -> None:
     """Close the client's connections to nodes that the cluster has removed. Runs until cancelled."""
     while True:
         await asyncio.sleep(POLL_INTERVAL_SECONDS)

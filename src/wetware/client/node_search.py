@@ -20,7 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.base.backoff import ExponentialBackoff
-from wetware.capnp.rpc.giving import GiverNetwork
+from wetware.capnp.rpc.giver_network import GiverNetwork
 from wetware.cluster.keys.cluster_key import KeyRing
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key, cluster_key_path, load_ring
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from wetware.schema.cluster_capnp import View_Record
     from wetware.schema.core_capnp import Session
 
-__all__ = ["MAX_MEMBERS", "NodeSearch", "Reached", "member_addresses"]
+__all__ = ["MAX_MEMBERS", "NodeLogin", "NodeSearch", "member_addresses"]
 
 MAX_MEMBERS: Final = 64
 """The maximum number of members to remember."""
@@ -48,7 +48,7 @@ MAX_ADDRESSES: Final = 4
 """The maximum number of addresses to try per member."""
 
 
-class Reached(NamedTuple):
+class NodeLogin(NamedTuple):
     """A node at which the account has logged in."""
 
     session: Session
@@ -92,7 +92,7 @@ class NodeSearch:
         self._members: dict[PeerId, list[Address]] = {}
         self._attempt_errors: dict[str, str] = {}
 
-    def learn(self, records: Sequence[View_Record], through: Address) -> None:
+    def update_members(self, records: Sequence[View_Record], through: Address) -> None:
         """Replace the known members with those reported by the node at `through`."""
         found = {}
         for record in random.sample(records, min(len(records), MAX_MEMBERS)):
@@ -103,7 +103,7 @@ class NodeSearch:
             found[peer] = member_addresses(record.heartbeat.meta, local=through.is_loopback)
         self._members = found
 
-    async def find(self, timeout: float, *, lost: PeerId | None = None) -> Reached:  # noqa: ASYNC109 - the error lists what was tried
+    async def find(self, timeout: float, *, lost: PeerId | None = None) -> NodeLogin:  # noqa: ASYNC109 - the error lists what was tried
         """Return the first node that accepts this account's login.
 
         Args:
@@ -122,7 +122,7 @@ class NodeSearch:
             story = "; ".join(self._attempt_errors.values()) or "nothing was tried"
             raise UnreachableError(f"could not reach any node within {timeout:g} s: {story}") from None
 
-    async def _find(self, lost: PeerId | None) -> Reached:
+    async def _find(self, lost: PeerId | None) -> NodeLogin:
         backoff = ExponentialBackoff(0.05, 1.0)
         while True:
             tries = self._candidates(lost)
@@ -141,11 +141,11 @@ class NodeSearch:
                     raise error
             await asyncio.sleep(backoff.wait())
 
-    def knows(self, peer: PeerId) -> bool:
+    def has_address(self, peer: PeerId) -> bool:
         """Return whether a member's address is known."""
         return peer in self._members
 
-    async def reach(self, peer: PeerId) -> Reached:
+    async def connect_to(self, peer: PeerId) -> NodeLogin:
         """Connect directly to a member and log in.
 
         Raises:
@@ -155,7 +155,7 @@ class NodeSearch:
         own = KeyRing([self._directory.key()])
         addresses = self._members.get(peer, ())
         found, errors = await self._first_login(
-            [(address, peer, ring) for address in addresses for ring in self._rings(address, own)]
+            [(address, peer, ring) for address in addresses for ring in self._key_rings(address, own)]
         )
         if found is None:
             raise errors[-1] if errors else UnreachableError(f"no known address for {peer}")
@@ -163,7 +163,7 @@ class NodeSearch:
 
     async def _first_login(
         self, tries: list[tuple[Address, PeerId | None, KeyRing]]
-    ) -> tuple[Reached | None, list[WetwareError]]:
+    ) -> tuple[NodeLogin | None, list[WetwareError]]:
         """Return the first successful login, and the errors of the earlier attempts."""
         errors: list[WetwareError] = []
         found = await race(
@@ -178,7 +178,9 @@ class NodeSearch:
         own = KeyRing([self._directory.key()])
         tries: list[tuple[Address, PeerId | None, KeyRing]]
         if self._peers:
-            tries = [(address, None, ring) for address in self._peers for ring in self._rings(address, own)]
+            tries = [
+                (address, None, ring) for address in self._peers for ring in self._key_rings(address, own)
+            ]
         else:
             tries = [(entry.address, entry.peer, own) for entry in self._directory.entries(self._ns)]
         known = {address for address, _, _ in tries}
@@ -188,10 +190,10 @@ class NodeSearch:
             if peer != lost
             for address in addresses
             if address not in known
-            for ring in self._rings(address, own)
+            for ring in self._key_rings(address, own)
         ]
 
-    def _rings(self, address: Address, own: KeyRing) -> list[KeyRing]:
+    def _key_rings(self, address: Address, own: KeyRing) -> list[KeyRing]:
         """Return the key rings to try at an address: the cluster's keys and this user's local key."""
         path = cluster_key_path()
         if self._ring is None and (path.exists() or os.environ.get("WW_CLUSTER_KEY")):
@@ -200,7 +202,7 @@ class NodeSearch:
             return [own]
         return [self._ring, own] if address.is_loopback else [self._ring]
 
-    async def _try_node(self, address: Address, expected: PeerId | None, ring: KeyRing) -> Reached:
+    async def _try_node(self, address: Address, expected: PeerId | None, ring: KeyRing) -> NodeLogin:
         """Try one node.
 
         Raises:
@@ -219,7 +221,7 @@ class NodeSearch:
         except (BrokenError, WrongPeerError) as error:
             self._attempt_errors[str(address)] = str(error)
             raise
-        return Reached(session, secured.peer.peer, address, connection)
+        return NodeLogin(session, secured.peer.peer, address, connection)
 
 
 def member_addresses(meta: Sequence[str], *, local: bool) -> list[Address]:

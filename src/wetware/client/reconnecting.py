@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.cluster_client import ClusterClient
     from wetware.process.reasons import ExitReason
 
-__all__ = ["GoneError", "NamedProcess", "ProcessNodeLostError", "find_process"]
+__all__ = ["GoneError", "ProcessNodeLostError", "ReconnectingProcess", "find_process"]
 
 T = TypeVar("T")
 
@@ -44,7 +44,7 @@ class GoneError(RemoteError):
     """The process exited while the client was disconnected, and its exit reason is no longer available."""
 
 
-class NamedProcess:
+class ReconnectingProcess:
     """A process in the cluster, reached through any available node.
 
     Args:
@@ -116,9 +116,9 @@ class NamedProcess:
             return
 
     async def _call_with_retry(self, question: Callable[[RemoteProcess], Awaitable[T]]) -> T:
-        async def ask(_node: RemoteNode) -> T:
+        async def query(_node: RemoteNode) -> T:
             if self._connection is not self._client.connection:
-                await self._find_again()
+                await self._reconnect()
             through = self._connection
             try:
                 return await question(self._process)
@@ -127,9 +127,9 @@ class NamedProcess:
                     raise
                 raise self._node_lost_error(error) from None
 
-        return await self._client.repeat(ask)
+        return await self._client.repeat(query)
 
-    async def _find_again(self) -> None:
+    async def _reconnect(self) -> None:
         known, through = self._process, self._client.connection
         gone = GoneError(f"{self.address} has ended, and its node no longer has the exit reason")
         try:
@@ -157,16 +157,16 @@ class NamedProcess:
         return f"<process {self.address}>"
 
 
-async def find_process(client: ClusterClient, address: str) -> NamedProcess:
+async def find_process(client: ClusterClient, address: str) -> ReconnectingProcess:
     """Look up a process by `pid@peer id`. Raises the same errors as `ClusterClient.process`."""
     number, _, peer = address.partition("@")
     if not (number.isascii() and number.isdecimal() and len(number) <= 10):
         raise LocalError(f"invalid process address {address!r}: use PID@PEER, with the full peer id")
     node = PeerId.parse(peer)
 
-    async def find(_node: RemoteNode) -> NamedProcess:
+    async def find(_node: RemoteNode) -> ReconnectingProcess:
         through = client.connection
         process = await (await client.at(node)).find(int(number))
-        return NamedProcess(client, process, through)
+        return ReconnectingProcess(client, process, through)
 
     return await client.repeat(find)

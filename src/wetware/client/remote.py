@@ -45,9 +45,9 @@ from wetware.schema.process_capnp import Process_Server
 from wetware.schema.serve_capnp import Addresses, Serving
 from wetware.services.capstore.store import Store, store_of
 from wetware.services.outbound.grants import NETWORK, with_network
+from wetware.spawn.approval_waits import approval_notifier_for
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.asking import asking_of
-from wetware.spawn.node_age import reject_old_node
+from wetware.spawn.old_nodes import reject_old_node
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import info_of
 from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec
@@ -286,7 +286,7 @@ class RemoteNode(RemoteWorkMethods):
         check_revision(self, spec)
         capabilities = with_network(spec.get("capabilities"), spec.pop("http", None), spec.pop("tcp", None))
         site = None if spec.get("serve") is None else await self._reserve(spec["serve"])
-        capabilities |= asking_of(capabilities.values())
+        capabilities |= approval_notifier_for(capabilities.values())
         spec["capabilities"] = capabilities if site is None else {**capabilities, SERVE: site}
         link = spec.pop("link", None)  # linked afterwards, since the other process may be on any node
         if spec.get("name") is None and isinstance(program, str | os.PathLike):
@@ -470,9 +470,9 @@ class RemoteNode(RemoteWorkMethods):
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
         """Return this node as a pool, like `Node.pool`: runs wait until the node has capacity."""
-        from wetware.pool.pool import OneNode, Pool
+        from wetware.pool.pool import Pool, SingleNode
 
-        return Pool(OneNode(self), per_node_concurrency=per_node_concurrency)
+        return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Send a request to this node. Unlike `ClusterClient.repeat`, this cannot fail over."""

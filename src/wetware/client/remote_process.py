@@ -19,7 +19,7 @@ from wetware.errors import ClosedError
 from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
 from wetware.spawn.process_info import info_of, reason_of
-from wetware.spawn.usage import RemoteShare
+from wetware.spawn.usage import RemoteUsage
 
 if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
@@ -55,7 +55,7 @@ class RemoteProcess(ProcessHandle):
         self.created = info.created
         self.reason: ExitReason | None = None
         self.site: RemoteSite | None = None
-        self._share: RemoteShare | None = None
+        self._share: RemoteUsage | None = None
         self._end: asyncio.Task[ExitReason] | None = None
         self._waiting = 0
 
@@ -112,12 +112,12 @@ class RemoteProcess(ProcessHandle):
         """Return a snapshot of the process's state and usage."""
         info = info_of((await self.node.ask(self.capability.info())).info)
         if self._share is not None:
-            self._share.told(info.usage)
+            self._share.apply_totals(info.usage)
         return info
 
     def count_in(self, usage: Usage) -> None:
         """Add the resources that the process and its descendants use to `usage`."""
-        self._share = RemoteShare(usage, self.info)
+        self._share = RemoteUsage(usage, self.info)
 
     def __repr__(self) -> str:
         return f"<process {self.address}>"

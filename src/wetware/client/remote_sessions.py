@@ -55,8 +55,8 @@ class RemoteSessions:
         if isinstance(start, RemoteSession) and start.node is self._node:
             return start
         cid = BlobCid.parse(str(start))
-        state = (await self._ask(self._node.executor.saved(cid=cid.binary))).state
-        info = await self._ask(state.info())
+        state = (await self._call_without_timeout(self._node.executor.saved(cid=cid.binary))).state
+        info = await self._call_without_timeout(state.info())
         told: dict[str, Any] = {
             field.name: getattr(info.limits, field.name) or None for field in fields(Limits)
         }
@@ -72,7 +72,9 @@ class RemoteSessions:
         See `Sessions.rest`.
         """
         try:
-            state: State = (await self._ask(self._node.executor.rest(process=process.capability))).state
+            state: State = (
+                await self._call_without_timeout(self._node.executor.rest(process=process.capability))
+            ).state
         except BaseException:
             request_rest.close()
             raise
@@ -81,7 +83,7 @@ class RemoteSessions:
 
     async def taken(self, rested: State, limits: Limits) -> RemoteSession:
         """Wrap the state of a suspended process as a session. See `Sessions.taken`."""
-        info = await self._ask(rested.info())
+        info = await self._call_without_timeout(rested.info())
         return RemoteSession(self._node, rested, limits, info.memory)
 
     async def keep(
@@ -92,7 +94,7 @@ class RemoteSessions:
         Remote sessions have no names, so `_name` is ignored.
         """
         assert isinstance(saved, RemoteSession)  # it was taken there
-        answer = await self._ask(saved.state.keep(copies=copies, until=int(expires)))
+        answer = await self._call_without_timeout(saved.state.keep(copies=copies, until=int(expires)))
         return RemoteSession(self._node, saved.state, saved.limits, saved.size, BlobCid(bytes(answer.cid)))
 
     async def remove(self, session: Start) -> None:
@@ -102,9 +104,9 @@ class RemoteSessions:
         """
         found = await self.find(session)
         assert isinstance(found, RemoteSession)  # of this node
-        await self._ask(found.state.forget())
+        await self._call_without_timeout(found.state.forget())
 
-    async def _ask(self, question: Awaitable[Any]) -> Any:
+    async def _call_without_timeout(self, question: Awaitable[Any]) -> Any:
         """Wait for a response without a timeout, since the node may first have to fetch the session."""
         try:
             return await self._node.ask_patiently(question)

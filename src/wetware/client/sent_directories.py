@@ -1,6 +1,6 @@
 """Local directories for programs on other nodes, which are sent once as blobs.
 
-    data = await SentDirectory.of("data")
+    data = await SentDirectory.from_path("data")
     process = await node.spawn("prog.wasm", dirs={"/data": await data.at(node)})
 
 `RemoteNode.spawn` does this for every `Dir` among its `dirs`.
@@ -9,7 +9,7 @@ Invariants:
 
 1. Programs get read-only access. Only data that their node lacks is sent.
 2. Of several nodes, the first one gets it from here, and the others from that one, or from each other
-   (`sending_once.py`; test_each_byte_is_uploaded_once_for_three_nodes).
+   (`blob_distributor.py`; test_each_byte_is_uploaded_once_for_three_nodes).
 3. It stays there while programs use it, and after that as long as there is space.
 
 The named tests are in `tests/client/test_sent_directories.py`.
@@ -22,9 +22,9 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
 
-from wetware.client.sending_once import SendingOnce
+from wetware.client.blob_distributor import BlobDistributor
 from wetware.errors import LocalError, RemoteError
-from wetware.services.blobs.client import TellProgress, blobs_of
+from wetware.services.blobs.client import ProgressReceiver, blobs_of
 from wetware.services.blobs.local_files import scan_in_thread
 from wetware.services.blobs.local_source import LocalSource
 from wetware.wasm.wasi.setup import Directory
@@ -32,12 +32,12 @@ from wetware.wasm.wasi.setup import Directory
 if TYPE_CHECKING:
     import os
 
+    from wetware.client.blob_distributor import ProgressCallback
     from wetware.client.remote import RemoteNode
-    from wetware.client.sending_once import Told
     from wetware.schema.core_capnp import Volume
     from wetware.services.blobs.local_files import LocalBlob
 
-__all__ = ["SentDirectory", "hashed_directories", "missing_part", "with_sent_directories"]
+__all__ = ["SentDirectory", "hashed_directories", "missing_fraction_at", "with_sent_directories"]
 
 
 class SentDirectory:
@@ -49,31 +49,31 @@ class SentDirectory:
 
     def __init__(self, blob: LocalBlob) -> None:
         self.blob = blob
-        self._distribution = SendingOnce()
+        self._distribution = BlobDistributor()
 
     @classmethod
-    async def of(cls, path: str | os.PathLike[str]) -> Self:
+    async def from_path(cls, path: str | os.PathLike[str]) -> Self:
         """Hash a directory. Raises the same errors as `scan`, and `LocalError` if the path is a file."""
         blob = await scan_in_thread(path)
         if not blob.manifest.directory:
             raise LocalError(f"{path} is not a directory: only directories can be given to programs")
         return cls(blob)
 
-    async def at(self, node: RemoteNode, told: Told | None = None) -> Volume:
+    async def send_to(self, node: RemoteNode, on_progress: ProgressCallback | None = None) -> Volume:
         """Send the directory to a node if necessary, and return it as a volume there.
 
         Args:
             node: the node where programs are to see the directory.
-            told: called with the bytes transferred and the total.
+            on_progress: called with the bytes transferred and the total.
 
         Raises:
             LocalError: the node grants no blobs to this account.
             RemoteError: this account may not send blobs there, or a file has changed meanwhile.
             LimitError: the node has no space for the directory.
         """
-        return await self._distribution.to(partial(self._request_volume, node), told)
+        return await self._distribution.send_to(partial(self._request_volume, node), on_progress)
 
-    async def missing(self, node: RemoteNode) -> float:
+    async def missing_fraction(self, node: RemoteNode) -> float:
         """Return the fraction of the directory that a node lacks, from 0 to 1."""
         size = self.blob.manifest.size
         try:
@@ -83,11 +83,13 @@ class SentDirectory:
             return 1.0
         return answer.size / size if size else 0.0
 
-    async def _request_volume(self, node: RemoteNode, from_here: bool, told: Told) -> Volume:
+    async def _request_volume(
+        self, node: RemoteNode, from_here: bool, on_progress: ProgressCallback
+    ) -> Volume:
         answer = await blobs_of(node.session).capability.directory(
             cid=self.blob.cid.binary,
             source=LocalSource(self.blob) if from_here else None,
-            progress=TellProgress(told),
+            progress=ProgressReceiver(on_progress),
         )
         return answer.volume
 
@@ -106,7 +108,7 @@ async def hashed_directories(dirs: Any) -> dict[str, Any]:
                 'volume of that node, as in dirs={"/data": "the volume\'s name"}'
             )
         if isinstance(given, Directory | Path):
-            found[path] = await SentDirectory.of(given.host if isinstance(given, Directory) else given)
+            found[path] = await SentDirectory.from_path(given.host if isinstance(given, Directory) else given)
     return found
 
 
@@ -117,12 +119,12 @@ async def with_sent_directories(dirs: Any, node: RemoteNode) -> dict[str, Any]:
     """
     found = await hashed_directories(dirs)
     return {
-        path: await given.at(node) if isinstance(given, SentDirectory) else given
+        path: await given.send_to(node) if isinstance(given, SentDirectory) else given
         for path, given in found.items()
     }
 
 
-async def missing_part(dirs: Mapping[str, Any], node: RemoteNode) -> float | None:
+async def missing_fraction_at(dirs: Mapping[str, Any], node: RemoteNode) -> float | None:
     """Return the fraction of a spawn's files that a node lacks, from 0 to 1.
 
     Args:
@@ -140,5 +142,5 @@ async def missing_part(dirs: Mapping[str, Any], node: RemoteNode) -> float | Non
     except LocalError:
         return None
     size = sum(each.blob.manifest.size for each in sent)
-    parts = [await each.missing(node) * each.blob.manifest.size for each in sent]
+    parts = [await each.missing_fraction(node) * each.blob.manifest.size for each in sent]
     return sum(parts) / size if size else 0.0

@@ -192,8 +192,8 @@ class Supervisor:
                 while self._outcome is None:
                     happened = await self._next(loop)
                     for instruction in happened(loop.time()):
-                        self._carry_out(instruction, tasks)
-                    self._complete = self._core.complete and self._events.empty()
+                        self._execute(instruction, tasks)
+                    self._complete = self._core.all_running and self._events.empty()
                     if self._complete:
                         self._unexpected_error = None
                         self._notify_waiters()
@@ -207,14 +207,14 @@ class Supervisor:
 
     async def _next(self, loop: asyncio.AbstractEventLoop) -> Callable[[float], list[Instruction]]:
         """Return the next event for the core, or a timer event if its deadline comes first."""
-        wakes = self._core.wakes_at
+        wakes = self._core.next_deadline
         try:
             async with asyncio.timeout_at(wakes):
                 return await self._events.get()
         except TimeoutError:
             return self._core.advance
 
-    def _carry_out(self, instruction: Instruction, tasks: asyncio.TaskGroup) -> None:
+    def _execute(self, instruction: Instruction, tasks: asyncio.TaskGroup) -> None:
         match instruction:
             case Start(name):
                 life = self._child_runs[name] = _ChildRun(self, self._children[name])

@@ -11,23 +11,23 @@ from typing import Final
 from wetware.base.units import parse_duration
 from wetware.errors import LocalError
 
-__all__ = ["DEFAULT_NAMESPACE", "DEFAULT_TIMEOUT", "usual_namespace", "usual_peers", "usual_timeout"]
+__all__ = ["DEFAULT_NAMESPACE", "DEFAULT_TIMEOUT", "default_namespace", "default_peers", "default_timeout"]
 
 DEFAULT_NAMESPACE: Final = "ww"
 DEFAULT_TIMEOUT: Final = 15.0
 
 
-def usual_namespace() -> str:
+def default_namespace() -> str:
     """Return the namespace from `WW_NS`, or `ww` by default."""
     return os.environ.get("WW_NS") or DEFAULT_NAMESPACE
 
 
-def usual_peers() -> list[str]:
+def default_peers() -> list[str]:
     """Return the node addresses from `WW_PEERS`, which is a space-separated list."""
     return os.environ.get("WW_PEERS", "").split()
 
 
-def usual_timeout() -> float:
+def default_timeout() -> float:
     """Return the timeout in seconds for finding a node, from `WW_TIMEOUT`. Raises `LocalError` if invalid."""
     named = os.environ.get("WW_TIMEOUT")
     try:

@@ -17,7 +17,7 @@ from wetware.host.peering import PeeringServer
 from wetware.schema.core_capnp import Session
 from wetware.services.blobs.core.access import Viewer
 from wetware.services.blobs.rights import BlobRights
-from wetware.spawn.wire import REVISION
+from wetware.spawn.wire import PROTOCOL_REVISION
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -70,7 +70,7 @@ class AccountSessions:
         held = partial(self._restricted, account, grant)
         peer, builder.local.server, builder.local.host = self._local
         builder.local.peer = str(peer)
-        builder.local.revision = REVISION
+        builder.local.revision = PROTOCOL_REVISION
         self._active.pop(account, None)
         self._active[account] = None
         if len(self._active) > MAX_TRACKED_ACCOUNTS:
@@ -81,7 +81,7 @@ class AccountSessions:
             builder.exec = held("exec", guests.tenant(account, grant.limits))
         elif grant.tenant:
             builder.exec = held("exec", guests.tenant(account, grant.limits, own_only=True))
-        builder.cap_store = held("capStore", guests.cap_store.granted(account, grant))
+        builder.cap_store = held("capStore", guests.cap_store.handle_for_grant(account, grant))
         named: dict[str, Any] = {}
         providers: dict[str, str] = {}
         for extension in guests.extensions:
@@ -134,7 +134,9 @@ class AccountSessions:
                 BlobRights.shared(account) if account == str(self._local[0]) else BlobRights(Viewer(account))
             )
 
-    def prepared(self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]) -> Any:
+    def prepare_capability(
+        self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]
+    ) -> Any:
         """Create an extra capability for an account, and pass it to `prepare` before it is leashed.
 
         Raises `RemoteError` if it is not granted.

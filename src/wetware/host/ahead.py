@@ -105,7 +105,7 @@ class PrestartedProcesses:
         """The number of processes that are ready to be adopted."""
         return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
-    def give_back(self, process: Process | None) -> None:
+    def discard(self, process: Process | None) -> None:
         """End the fiber of a process whose spawn failed after the fiber was assigned."""
         fiber = getattr(process, "fiber", None)
         if isinstance(fiber, Fiber) and fiber.store:

@@ -98,7 +98,7 @@ class ClientSession:
         """Record a process that was spawned through this session."""
         self._holders[process] = None if detached else 0
 
-    def reaches(self, entry: Entry) -> bool:
+    def owns_process(self, entry: Entry) -> bool:
         """Return whether a process was spawned through this session, or descends from one that was."""
         return any(entry.is_within(process.entry) for process in self)
 
@@ -107,11 +107,11 @@ class ClientSession:
         return (process for process in list(self._holders) if process.entry.what is not None)
 
     # --- reference counting ---
-    def executor_held(self) -> None:
+    def acquire_executor(self) -> None:
         """Add a reference to an executor of this session."""
         self._executors += 1
 
-    def executor_dropped(self) -> None:
+    def release_executor(self) -> None:
         """Drop a reference to an executor. After the last one, kill the unreferenced processes."""
         self._executors -= 1
         if not self._executors:
@@ -119,13 +119,13 @@ class ClientSession:
                 if holders == 0:
                     self._kill_abandoned(process)
 
-    def process_held(self, process: Process) -> None:
+    def acquire_process(self, process: Process) -> None:
         """Add a reference to a process."""
         holders = self._holders.get(process)
         if holders is not None:
             self._holders[process] = holders + 1
 
-    def process_dropped(self, process: Process) -> None:
+    def release_process(self, process: Process) -> None:
         """Drop a reference to a process. Kill the process if no references to it or to an executor remain."""
         holders = self._holders.get(process)
         if holders is not None:

@@ -70,7 +70,7 @@ class ClusterKeys:
         ring = self.ring
         return KeyRing([*ring.keys, *(key for key in self.own if key not in ring.keys)])
 
-    def follow(self) -> bool:
+    def reload(self) -> bool:
         """Reload the key from the run-time directory, which may have been emptied and recreated.
 
         If another process wrote a new key there before the nodes restored theirs, they all adopt the new one.

@@ -48,7 +48,7 @@ class ClusterServices(Extension):
             for name, make in self._extras.items()
             if name in grant and not (introduced and name == PEERING)
         }
-        if (blobs := self._blobs.granted(account, grant)) is not None:
+        if (blobs := self._blobs.handle_for_grant(account, grant)) is not None:
             held[BLOBS] = blobs
         return held
 

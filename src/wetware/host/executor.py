@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.host.ahead import PrestartedProcesses
-from wetware.host.heap import Heap
+from wetware.host.heap import HeapTrimmer
 from wetware.host.process import Process
-from wetware.host.process_streams import Cleaner, ProcessStreams, new_channel
+from wetware.host.process_streams import OutputFilterFactory, ProcessStreams, new_channel
 from wetware.host.spawn_plan import SpawnPlan
 from wetware.process.budget import TOTAL_CPU
 from wetware.process.entry import INIT_PID, Entry
@@ -40,7 +40,7 @@ from wetware.process.instructions import (
     Suspend,
 )
 from wetware.process.reasons import Exited, ExitReason, Limit
-from wetware.process.states import Activity, Shown
+from wetware.process.states import Activity, DisplayState
 from wetware.process.stimuli import Kill, Released, ShutdownAll, Spawn, Started, Stimulus, Stopped
 from wetware.process.table import ProcessTable
 from wetware.services.outbound.grants import network_of
@@ -104,7 +104,7 @@ class Executor:
         runners: int | None = None,
         max_processes: int | None = None,
         max_memory: int | None = None,
-        clean: Callable[[SharedOutput], Cleaner | None] | None = None,
+        clean: Callable[[SharedOutput], OutputFilterFactory | None] | None = None,
         standby: int = 0,
     ) -> None:
         self._engine = engine
@@ -112,7 +112,7 @@ class Executor:
         self.memory = NodeMemory(default_memory() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
         self._ahead = PrestartedProcesses(self._scheduler, standby)
-        self._heap = Heap(engine.rest)
+        self._heap = HeapTrimmer(engine.rest)
         self._workers: Workers | None = None
         self._stimuli: deque[Stimulus] = deque()
         self._handling = False
@@ -140,7 +140,7 @@ class Executor:
                 return self.start(plan)
             except LimitError as error:
                 until = until or time.monotonic() + CAPACITY_WAIT_SECONDS
-                waits = error.limit in ("maps", "processes", NODE_MEMORY) and self.busy
+                waits = error.limit in ("maps", "processes", NODE_MEMORY) and self.expects_exits
                 if not waits or time.monotonic() >= until:
                     raise
             await asyncio.sleep(0.001)
@@ -156,7 +156,7 @@ class Executor:
         if not self._engine.includes(program.engine):
             raise LocalError("this program was loaded by another node, or before a restart; load it here")
         if link is not None:
-            self.check_own(link)
+            self.check_is_local(link)
         limits = Limits.of(plan.get("limits"))
         committed, counted = program.commitment(limits.memory)  # raises if the memory cannot fit
         check_headroom()
@@ -205,7 +205,7 @@ class Executor:
             if begun and process is not None:
                 process.kill()  # a signal handler raised, so the caller will never get this process
             else:
-                self._ahead.give_back(process)
+                self._ahead.discard(process)
                 stdin.close()
                 for output in outputs:
                     output.close()
@@ -304,7 +304,7 @@ class Executor:
             self._workers.get_ready()
         return self._workers
 
-    def check_own(self, process: Process) -> None:
+    def check_is_local(self, process: Process) -> None:
         """Raise `LocalError` unless `process` belongs to this executor."""
         if not isinstance(process, Process):
             raise LocalError(f"{process!r} is not a process of this node")
@@ -316,7 +316,7 @@ class Executor:
             raise RuntimeError(
                 "cannot spawn while the executor is handling another process table instruction"
             )
-        self._carry_out(self.table.handle(spawn))
+        self._execute(self.table.handle(spawn))
         self._process_stimuli()
 
     # --- the table and the engine ---
@@ -325,7 +325,7 @@ class Executor:
         with self._scheduler.signal_mask:
             instructions = self.table.handle(stimulus)
             if instructions:
-                self._carry_out(instructions)
+                self._execute(instructions)
             if self._stimuli and not self._handling:
                 self._process_stimuli()
 
@@ -336,13 +336,13 @@ class Executor:
             while stimuli:
                 instructions = handle(stimuli.popleft())
                 if instructions:
-                    self._carry_out(instructions)
+                    self._execute(instructions)
         finally:
             self._handling = False
         if self._empty is not None and not self.table:
             self._empty.set()
 
-    def _carry_out(self, instructions: Sequence[Instruction]) -> None:
+    def _execute(self, instructions: Sequence[Instruction]) -> None:
         item: Any  # its attributes depend on its kind
         for item in instructions:
             kind = type(item)
@@ -396,10 +396,10 @@ class Executor:
         _process(entry).ended()
         fiber.program.process_ended()
         self._release_reservation(fiber)
-        self._heap.freed()
+        self._heap.schedule_trim()
         self._stimuli.append(Stopped(entry, reason))
         for budget in fiber.budgets:
-            if budget.overspent and budget.root is not None:
+            if budget.is_cpu_exceeded and budget.root is not None:
                 self._stimuli.append(Kill(budget.root, Limit(TOTAL_CPU, budget.spent / 1e9, budget.cpu)))
 
     def _on_end(self, fiber: Fiber | IsolatedGuest, reason: ExitReason) -> None:
@@ -411,7 +411,7 @@ class Executor:
 
     # --- queries ---
     @property
-    def busy(self) -> bool:
+    def expects_exits(self) -> bool:
         """Whether some process is likely to leave the table soon.
 
         That is a process that has used little CPU time and is not blocked.
@@ -423,7 +423,7 @@ class Executor:
         activity: Activity = self._runner_of(fiber).activity(fiber)
         return activity
 
-    def _info(self, process: Process, state: Shown, usage: UsageTotals | None = None) -> ProcessInfo:
+    def _info(self, process: Process, state: DisplayState, usage: UsageTotals | None = None) -> ProcessInfo:
         entry, fiber = process.entry, process.fiber
         whole = None if process.site is None else usage
         return ProcessInfo(

@@ -29,8 +29,8 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError
 from wetware.host.bytecode_capability import BytecodeFacade
 from wetware.host.client_session import ClientSession
-from wetware.host.process_capability import ProcessFacade, own_process
-from wetware.host.spawn_limits import limits_of
+from wetware.host.process_capability import ProcessFacade, local_process_of
+from wetware.host.spawn_limits import effective_limits
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
 from wetware.services.volumes import requested_volumes
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits as ProcessLimits
     from wetware.wasm.program import Program
 
-__all__ = ["ExecutorFacade", "ProcessFacade", "own_process"]
+__all__ = ["ExecutorFacade", "ProcessFacade", "local_process_of"]
 
 SESSION_POLL_INTERVAL_SECONDS: Final = 0.02
 """How often to check whether a Go middleware program has requested its session."""
@@ -104,12 +104,12 @@ class ExecutorFacade(Executor_Server):
         self.client_session = client_session
         self.account = account if client_session is None else client_session.account
         if client_session is not None:
-            client_session.executor_held()
+            client_session.acquire_executor()
 
     def released(self) -> None:
         """Notify the client session that this capability is no longer held."""
         if self.client_session is not None:
-            self.client_session.executor_dropped()
+            self.client_session.release_executor()
 
     async def _load(self, source: bytes | Cid, elsewhere: BytecodeCache | None = None) -> Program:
         """Load a program that the holder sent or named. Compilations run one at a time and can be cancelled.
@@ -130,7 +130,7 @@ class ExecutorFacade(Executor_Server):
             return await self._guests.loader.load(source)
 
     @property
-    def by(self) -> Entry | None:
+    def caller(self) -> Entry | None:
         """The calling process, or None if the holder is not a local process."""
         return None if self.root is None else self.root.entry
 
@@ -144,7 +144,7 @@ class ExecutorFacade(Executor_Server):
         if self.client_session is not None:
             self.client_session.check()
 
-    def visible(self, entry: Entry | None) -> bool:
+    def is_visible(self, entry: Entry | None) -> bool:
         """Return whether the holder may see a process."""
         if entry is None or entry.pid == INIT_PID:
             return False
@@ -152,25 +152,25 @@ class ExecutorFacade(Executor_Server):
             return self.tenant is None or self._guests.owner_of(entry) is self.tenant
         if self.root is not None:
             return entry.is_within(self.root.entry)
-        return self.client_session is not None and self.client_session.reaches(entry)
+        return self.client_session is not None and self.client_session.owns_process(entry)
 
     def parent_of(self, ppid: int) -> int:
         """Return the parent pid to use when a spawn through this facade requests `ppid`."""
         if self.client_session is not None:
             return INIT_PID  # the pid may refer to the caller's own node
         whole = self.whole and ppid == INIT_PID
-        if whole or self.visible(self._guests.executor.table.find(ppid)):
+        if whole or self.is_visible(self._guests.executor.table.find(ppid)):
             return ppid
         return INIT_PID if self.root is None else self.root.pid
 
-    def limits_of(self, asked: Limits) -> ProcessLimits:
+    def effective_limits(self, asked: Limits) -> ProcessLimits:
         """Return the effective limits for a spawn that requests the given ones.
 
         Raises `LimitError` if an account requests more than it is allowed.
         """
         if self.root is not None:
-            return limits_of(asked, self.root.fiber.limits)
-        return limits_of(
+            return effective_limits(asked, self.root.fiber.limits)
+        return effective_limits(
             asked, DEFAULT if self.client_session is None else self.client_session.limits, strict=True
         )
 
@@ -201,10 +201,10 @@ class ExecutorFacade(Executor_Server):
             except BaseException:
                 self._start_lock.release()
                 raise
-            self._guests.task(self._await_session(started.process))
+            self._guests.create_task(self._await_session(started.process))
             return started
 
-        begun = self._guests.task(begin())
+        begun = self._guests.create_task(begin())
         try:
             return await asyncio.shield(begun)
         except asyncio.CancelledError:
@@ -245,13 +245,13 @@ class ExecutorFacade(Executor_Server):
         root, guests = self.root, self._guests
         plan: SpawnPlan = {
             **cast("SpawnPlan", session_arguments(session)),
-            **cast("SpawnPlan", guests.inherited(root)),
+            **cast("SpawnPlan", guests.inherited_outputs(root)),
             "program": program,
             "args": list(args),
             "parent": self.parent_of(ppid),
             "numbered": True,
             "isolated": isolated,
-            "limits": self.limits_of(Limits.new()) if root is None else root.fiber.limits.own,
+            "limits": self.effective_limits(Limits.new()) if root is None else root.fiber.limits.own,
         }
         return ProcessFacade(self, guests.spawn(self, plan))
 
@@ -259,7 +259,7 @@ class ExecutorFacade(Executor_Server):
         self.check()
         executor, node = self._guests.executor, self._guests.remote_nodes.name
         if self.whole or self.client_session is None:
-            rows = executor.ps(None if self.whole else self.by)
+            rows = executor.ps(None if self.whole else self.caller)
             if self.tenant is not None:
                 own = {entry.pid for entry in self.tenant.entries}
                 rows = [row for row in rows if row.pid in own]
@@ -271,7 +271,7 @@ class ExecutorFacade(Executor_Server):
     async def ended(self, *, context: Any) -> Any:
         self.check()
         node = self._guests.remote_nodes.name
-        seen = [process for process in self._guests.ended() if self.visible(process.entry)]
+        seen = [process for process in self._guests.ended() if self.is_visible(process.entry)]
         return {"procs": [info_fields(process.info(), node) for process in seen]}
 
     async def bytecode_cache(self, *, context: Any) -> Any:
@@ -280,10 +280,10 @@ class ExecutorFacade(Executor_Server):
 
     async def dial_peer(self, *, peer_id: Any, context: Any) -> Any:
         self.check()
-        remote_nodes, by = self._guests.remote_nodes, self.by
+        remote_nodes, by = self._guests.remote_nodes, self.caller
         if by is not None and not by.live:
             raise FailedError(f"process {by.pid} is ending and cannot dial other nodes")
-        peer, me = PeerId.of_either(bytes(peer_id)), remote_nodes.cluster.me
+        peer, me = PeerId.from_bytes_or_text(bytes(peer_id)), remote_nodes.cluster.me
         if peer == me:
             return {"self_": True}
         if not self.whole:
@@ -305,22 +305,22 @@ class ExecutorFacade(Executor_Server):
             )
         parent: Process | int = self.parent_of(0)
         if request.parent:
-            under = await own_process(request.parent, guests.executor)
+            under = await local_process_of(request.parent, guests.executor)
             if under is None:
                 raise LocalError("the parent is a process of another node; link to it instead")
             parent = under
         volumes = await requested_volumes(request.dirs)
         isolated = await self._isolation_code(program, asked=request.isolated)
         plan: SpawnPlan = {
-            **cast("SpawnPlan", arguments_of(request, guests.inherited(self.root))),
+            **cast("SpawnPlan", arguments_of(request, guests.inherited_outputs(self.root))),
             "program": program,
             "parent": parent,
             "link": self.root if request.link else None,
             "isolated": isolated,
-            "limits": self.limits_of(request.limits),
+            "limits": self.effective_limits(request.limits),
         }
         process = guests.spawn(self, plan, detached=request.detached, volumes=volumes)
-        if request.soon and not request.detached and await _ends_soon(process):
+        if request.soon and not request.detached and await _wait_for_quick_exit(process):
             end = {
                 "info": info_fields(process.info(), self._guests.remote_nodes.name),
                 "stdout": _remaining_output(process.stdout),
@@ -341,8 +341,8 @@ class ExecutorFacade(Executor_Server):
 
     async def find(self, *, pid: int, context: Any) -> Any:
         self.check()
-        process = self._guests.executor.find(pid) or self._guests.remembered(pid)
-        if process is None or not self.visible(process.entry):
+        process = self._guests.executor.find(pid) or self._guests.find_detached(pid)
+        if process is None or not self.is_visible(process.entry):
             raise LocalError(f"process {pid} not found")
         return {"process": ProcessFacade(self, process)}
 
@@ -369,8 +369,8 @@ class ExecutorFacade(Executor_Server):
         return self._guests.states(str(held.account), held.blobs)
 
     async def rest(self, *, process: ProcessClient, context: Any) -> Any:
-        states, found = self._session_states(), await own_process(process, self._guests.executor)
-        if found is None or not self.visible(found.entry):
+        states, found = self._session_states(), await local_process_of(process, self._guests.executor)
+        if found is None or not self.is_visible(found.entry):
             raise LocalError(
                 "cannot snapshot the process: it is on another node, or not visible to this session"
             )
@@ -384,10 +384,10 @@ class ExecutorFacade(Executor_Server):
         self.check()
         if (state := cast("Any", local(request.state))) is None:
             raise LocalError("a session can only be resumed on the node that provided its state")
-        return cast("Program", await state.program(self.limits_of(request.limits)))
+        return cast("Program", await state.program(self.effective_limits(request.limits)))
 
 
-async def _ends_soon(process: Process) -> bool:
+async def _wait_for_quick_exit(process: Process) -> bool:
     """Return whether a process ends within `SHORT_RUN_SECONDS`. Kill it if the caller is cancelled."""
     try:
         async with asyncio.timeout(SHORT_RUN_SECONDS):

@@ -151,7 +151,7 @@ class GuestConnection:
             self._connection.trace(self._trace)
             self._connection.link.peer.connection.answers.watch = self._count_call
             self._pipe = pipe
-        if not pipe.give(content) and not pipe.at_end:
+        if not pipe.feed(content) and not pipe.at_end:
             self._backpressured = True
             self._channel.pause()
 
@@ -172,7 +172,7 @@ class GuestConnection:
 
     def _on_writable(self) -> None:
         if self._pipe is not None:
-            self._pipe.relieve()
+            self._pipe.resume_sending()
 
     def _on_pipe_changed(self) -> None:
         """Called when the connection accepts bytes again, has more to send, or has ended."""
@@ -185,7 +185,7 @@ class GuestConnection:
             # The excess consists of rejections and echoes of unknown messages, which no other limit counts.
             self._kill_for_limit(Limit("send_bytes", pipe.waiting, GUEST_OPTIONS.limits.send_bytes))
             pipe.kill("the guest has stopped reading from its connection")
-        elif self._backpressured and pipe.open_to_read:
+        elif self._backpressured and pipe.accepts_input:
             self._backpressured = False
             self._channel.resume()
 

@@ -27,7 +27,7 @@ from wetware.host.extension import errors_logged
 from wetware.host.guest_connection import GUEST_OPTIONS, GuestConnection
 from wetware.host.process import Process
 from wetware.host.remote_nodes import RemoteNodes
-from wetware.host.spawn_limits import most_of
+from wetware.host.spawn_limits import max_limits_for
 from wetware.process.owner import Owner
 from wetware.process.stimuli import Kill
 from wetware.schema.core_capnp import Session, Session_Builder
@@ -36,7 +36,7 @@ from wetware.schema.questions_capnp import Asking
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
-from wetware.spawn.asking import ASKING, follow
+from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
 from wetware.spawn.process_info import reason_fields
 from wetware.wasm.streams.outputs import Borrowed
 
@@ -133,7 +133,7 @@ class Guests:
         if owner is None:
             owner = self._owners[account] = Owner(account)
         owner.max_processes = limits.processes
-        client_session = ClientSession(account, owner, most_of(limits), limits.blobs)
+        client_session = ClientSession(account, owner, max_limits_for(limits), limits.blobs)
         self._client_sessions.add(client_session)
         return ExecutorFacade(
             self, None, whole=True, client_session=client_session, tenant=owner if own_only else None
@@ -224,7 +224,7 @@ class Guests:
     ) -> Process:
         """Spawn a process for the holder of `view`, with the plan's capabilities and the given volumes."""
         client_session = view.client_session
-        plan["by"] = view.by
+        plan["by"] = view.caller
         if client_session is not None:
             plan["owner"] = client_session.owner
         executor: Any = plan.get("executor")
@@ -233,9 +233,9 @@ class Guests:
             plan["executor"], plan["account"] = "all" if handed.whole else True, handed.account
             plan["tenant"] = handed.tenant
         self._in_use.check(volume for _, volume in volumes)
-        dirs = plan["dirs"] = [volume.opened(path) for path, volume in volumes]
+        dirs = plan["dirs"] = [volume.open_directory(path) for path, volume in volumes]
         capabilities = dict(plan.get("capabilities") or {})
-        asking = capabilities.pop(ASKING, None)
+        asking = capabilities.pop(APPROVAL_NOTIFIER_NAME, None)
         plan["capabilities"] = capabilities
         given = plan.copy()  # see `plan_of`. It shares `capabilities`, so extensions can remove theirs.
         plan["connect"] = lambda process: self.attach(process, self.session(process, given))
@@ -247,13 +247,13 @@ class Guests:
             if asking is not None and (client_session is None or client_session.limits.deadline is None):
                 self._exclude_approval_time(process, asking)
         # For a web application, `process` is the leader, which outlives the request workers.
-        self._in_use.given(process, dirs)
+        self._in_use.record_mounts(process, dirs)
         if held := [volume for _, volume in volumes if volume.HELD]:
             self._run(partial(_hold_volumes, held, process))
         if client_session is not None:
             client_session.spawned(process, detached=detached)
             if detached:
-                self._remember(process, client_session.owner)
+                self._retain_detached(process, client_session.owner)
         return process
 
     def _exclude_approval_time(self, process: Process, asking: Client) -> None:
@@ -269,13 +269,13 @@ class Guests:
         process.fiber.deadline = Deadline(deadline, lambda: watch.seconds)
 
         async def follow_until_exit() -> None:
-            following = asyncio.ensure_future(follow(asking._as(Asking), watch))  # noqa: SLF001 - clients are cast with `_as`
+            following = asyncio.ensure_future(track_approval_waits(asking._as(Asking), watch))  # noqa: SLF001 - clients are cast with `_as`
             await process.monitor()
             following.cancel()
 
         self._run(follow_until_exit)
 
-    def _remember(self, process: Process, owner: Owner | None) -> None:
+    def _retain_detached(self, process: Process, owner: Owner | None) -> None:
         """Retain a detached process's exit reason and output, and evict the oldest retained processes."""
         detached = self._detached
         detached[process.pid] = process, owner
@@ -287,7 +287,7 @@ class Guests:
         }:
             del detached[pid]
 
-    def remembered(self, pid: int) -> Process | None:
+    def find_detached(self, pid: int) -> Process | None:
         """Return the detached process with this pid, live or exited, or None if it is not retained."""
         return self._detached.get(pid, (None, None))[0]
 
@@ -300,7 +300,7 @@ class Guests:
         """Return the retained detached processes that have exited, in pid order."""
         return [process for _, (process, _) in sorted(self._detached.items()) if not process.entry.live]
 
-    def inherited(self, spawner: Process | None) -> dict[str, Any]:
+    def inherited_outputs(self, spawner: Process | None) -> dict[str, Any]:
         """Return the `stdout` and `stderr` that a child inherits from its spawner; "null" if it has none."""
         if spawner is None:
             return {"stdout": "null", "stderr": "null"}
@@ -325,13 +325,13 @@ class Guests:
             process.connection.deliver(paused=pause)
 
     def _run(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
-        async def quiet() -> None:
+        async def run_ignoring_errors() -> None:
             with contextlib.suppress(WetwareError):  # a guest's handler that fails harms only that guest
                 await work()
 
-        return self.task(quiet())
+        return self.create_task(run_ignoring_errors())
 
-    def task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def create_task(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a coroutine in a task that is cancelled when this object closes."""
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)

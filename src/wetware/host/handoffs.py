@@ -30,8 +30,8 @@ from wetware.capnp.rpc.core.promise import PromiseCap
 from wetware.capnp.rpc.core.remote import ImportCap
 from wetware.capnp.rpc.delegations import Delegations
 from wetware.capnp.rpc.exceptions import DisconnectedError
-from wetware.capnp.rpc.giving import GiverNetwork
-from wetware.capnp.rpc.membrane import innermost
+from wetware.capnp.rpc.giver_network import GiverNetwork
+from wetware.capnp.rpc.membrane import unwrap_membranes
 from wetware.capnp.rpc.transport import StreamLink
 from wetware.capnp.server_base import ServerBase
 from wetware.cluster.keys.identity import PeerId
@@ -106,7 +106,7 @@ class NodeHandoffs(GiverNetwork):
 
     def is_transferable(self, cap: Cap) -> bool:
         """Return whether `cap` may be handed off. The recipient then gets it with all of its membranes."""
-        end = innermost(cap)
+        end = unwrap_membranes(cap)
         if isinstance(end, LocalCap):
             kind: type = type(end.server)
             return _class_allows_handoff(kind)
@@ -137,7 +137,7 @@ class NodeHandoffs(GiverNetwork):
     # --- reconnection ---
     def is_resumable(self, cap: Cap) -> bool:
         """Return whether to keep a handed-off object of this process when its holder disconnects."""
-        end = innermost(cap)
+        end = unwrap_membranes(cap)
         return (
             isinstance(end, LocalCap)
             and cap in self._delegations

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["TRIM_DELAY_SECONDS", "Heap"]
+__all__ = ["TRIM_DELAY_SECONDS", "HeapTrimmer"]
 
 TRIM_DELAY_SECONDS: Final = 10.0
 """The delay between a process's exit and the trim."""
@@ -36,7 +36,7 @@ def _find_malloc_trim() -> Callable[[int], int] | None:
     return trim
 
 
-class Heap:
+class HeapTrimmer:
     """Trims the heap after processes have ended.
 
     `drop` is called before each trim, to release whatever is cached for later processes.
@@ -49,7 +49,7 @@ class Heap:
         self._trim = _find_malloc_trim()
         self._timer: asyncio.TimerHandle | None = None
 
-    def freed(self) -> None:
+    def schedule_trim(self) -> None:
         """Schedule a trim, because a process has ended."""
         if self._timer is None and self._trim is not None:
             self._timer = asyncio.get_running_loop().call_later(

@@ -33,7 +33,15 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import BrokenError, ClosedError, WetwareError
-from wetware.host.core.link_pairs import Answer, End, Instruction, Join, Pairs, Part, Undo
+from wetware.host.core.link_pairs import (
+    CompleteRequest,
+    CreateLink,
+    Instruction,
+    KillLinkedProcess,
+    LinkCoordinator,
+    RemoveLink,
+    RemoveLocalHalf,
+)
 from wetware.process.reasons import Linked, NodeLost
 from wetware.process.stimuli import (
     CancelMonitor,
@@ -115,7 +123,7 @@ class _LocalHalf:
 
     watch: asyncio.Task[None]
     theirs: Half | None = None
-    ours: _HalfServer | None = None
+    ours: _LinkHalfServer | None = None
 
 
 class Links:
@@ -125,7 +133,7 @@ class Links:
         self._executor = executor
         self._remote_nodes = remote_nodes
         self._run = run
-        self._pairs: Pairs[Pair, _Request] = Pairs()
+        self._pairs: LinkCoordinator[Pair, _Request] = LinkCoordinator()
         self._local_halves: dict[ForeignProcess, dict[Entry, _LocalHalf]] = {}
         self._request_locks: weakref.WeakValueDictionary[tuple[Process, bytes, bytes], asyncio.Lock] = (
             weakref.WeakValueDictionary()
@@ -152,7 +160,7 @@ class Links:
         await self._request_link_change(mine, other, linked=False)
 
     async def _request_link_change(self, mine: ProcessFacade, other: ProcessClient, *, linked: bool) -> None:
-        process, by = mine.process, mine.by
+        process, by = mine.process, mine.caller
         if by is not None and not by.live:
             return  # requests from an ending process have no effect
         name = "?"
@@ -179,7 +187,7 @@ class Links:
         if self.is_coordinator_for(peer):
             theirs = await peering.process(reference=reference)
             name = ForeignProcess(peer.text, theirs.id, theirs.pid)
-            await self.decide(process, name, theirs.end, linked=linked)
+            await self.coordinate(process, name, theirs.end, linked=linked)
         else:
             end = LinkEndServer(self, process, peer)
             await peering.decide(reference=reference, linked=linked, id=process.id, pid=process.pid, end=end)
@@ -191,7 +199,7 @@ class Links:
             raise UnimplementedError("cannot link processes on nodes that are not in the same cluster")
         if node != cluster.me.binary:
             return None
-        found = self._remote_nodes.addressed(reference)
+        found = self._remote_nodes.find_by_reference(reference)
         if found is None:
             raise FailedError("no such process on this node, or all references to it were released")
         return found
@@ -201,31 +209,31 @@ class Links:
         """Return whether this node coordinates the links with processes on `peer`."""
         return self._remote_nodes.cluster.me.binary < peer.binary
 
-    async def decide(self, process: Process, name: ForeignProcess, end: LinkEnd, *, linked: bool) -> None:
+    async def coordinate(self, process: Process, name: ForeignProcess, end: LinkEnd, *, linked: bool) -> None:
         """Link or unlink two processes, after all earlier requests for this pair."""
         pair = process.entry, name
         request = _Request(process, end, asyncio.get_running_loop().create_future())
-        self._carry_out(self._pairs.ask(pair, request, linked=linked))
+        self._execute(self._pairs.request(pair, request, linked=linked))
         try:
             await request.answer
         except asyncio.CancelledError:
             self._pairs.withdraw(pair, request)
             raise
 
-    def _carry_out(self, instructions: Sequence[Instruction[Pair, _Request]]) -> None:
+    def _execute(self, instructions: Sequence[Instruction[Pair, _Request]]) -> None:
         for instruction in instructions:
             match instruction:
-                case Join(pair, request):
+                case CreateLink(pair, request):
                     self._start_linking(pair, request)
-                case Part((entry, name) as pair):
+                case RemoveLink((entry, name) as pair):
                     self._start_unlinking(pair, self._local_halves[name][entry].theirs)
-                case Undo((entry, name)):
+                case RemoveLocalHalf((entry, name)):
                     self._undo(entry, name)
-                case End((entry, name)):
+                case KillLinkedProcess((entry, name)):
                     log.info("process %d is linked with process %s, which is lost", entry.pid, name)
                     self._undo(entry, name)
                     self._executor.apply(Kill(entry, Linked(name, name, lost=True)))
-                case Answer(request, error):
+                case CompleteRequest(request, error):
                     if request.answer.done():
                         continue
                     if error is None:
@@ -243,15 +251,15 @@ class Links:
         entry, name = pair
         try:
             self._executor.apply(LinkForeign(entry, name))
-            witness = _WitnessServer(process)
+            witness = _ExitMonitorServer(process)
             half = (await end.link(id=process.id, pid=process.pid, witness=witness)).half
         except BrokenError as error:
-            self._carry_out(self._pairs.lost(pair, error))
+            self._execute(self._pairs.on_connection_lost(pair, error))
         except WetwareError as error:
-            self._carry_out(self._pairs.refused(pair, error))
+            self._execute(self._pairs.on_step_refused(pair, error))
         else:
-            self._carry_out(
-                self._pairs.done(pair, stands=self._start_watching(entry, name, half, theirs=half))
+            self._execute(
+                self._pairs.on_step_done(pair, stands=self._start_watching(entry, name, half, theirs=half))
             )
 
     async def _unlink_pair(self, pair: Pair, half: Half | None) -> None:
@@ -259,19 +267,19 @@ class Links:
             if half is not None:
                 await half.undo()
         except BrokenError as error:
-            self._carry_out(self._pairs.lost(pair, error))
+            self._execute(self._pairs.on_connection_lost(pair, error))
         except WetwareError as error:
-            self._carry_out(self._pairs.refused(pair, error))
+            self._execute(self._pairs.on_step_refused(pair, error))
         else:
-            self._carry_out(self._pairs.done(pair))
+            self._execute(self._pairs.on_step_done(pair))
 
     # --- when the other node coordinates ---
-    def make(self, process: Process, name: ForeignProcess, witness: Witness) -> _HalfServer:
+    def create_half(self, process: Process, name: ForeignProcess, witness: Witness) -> _LinkHalfServer:
         """Create this node's half of a link.
 
         Raises `LimitError` if the process has too many links or monitors.
         """
-        half = _HalfServer(self, process, name)
+        half = _LinkHalfServer(self, process, name)
         try:
             self._executor.apply(LinkForeign(process.entry, name))
         except WetwareError:
@@ -280,7 +288,7 @@ class Links:
         self._start_watching(process.entry, name, witness, ours=half)
         return half
 
-    def remove_half(self, entry: Entry, name: ForeignProcess, half: _HalfServer) -> None:
+    def remove_half(self, entry: Entry, name: ForeignProcess, half: _LinkHalfServer) -> None:
         """Remove this node's half, unless a newer half has replaced it."""
         kept = self._local_halves.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
@@ -294,7 +302,7 @@ class Links:
         witness: Witness,
         *,
         theirs: Half | None = None,
-        ours: _HalfServer | None = None,
+        ours: _LinkHalfServer | None = None,
     ) -> bool:
         """Start watching the remote process. Return False if this node's half no longer exists."""
         if name not in (entry.foreign or ()):
@@ -329,7 +337,7 @@ class Links:
         for entry, kept in self._local_halves.pop(name, {}).items():
             if kept.watch is not me:
                 kept.watch.cancel()
-            self._pairs.over((entry, name))
+            self._pairs.on_half_removed((entry, name))
         self._executor.apply(ForeignEnded(name, reason))
 
     def _on_linked_exit(self, entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
@@ -339,10 +347,10 @@ class Links:
         """
         name = cast("ForeignProcess", peer)
         self._stop_watching(entry, name)
-        self._pairs.over((entry, name))
+        self._pairs.on_half_removed((entry, name))
 
 
-class _WitnessServer(Witness_Server):
+class _ExitMonitorServer(Witness_Server):
     """A monitor that reports a process's exit. The constructor raises `LimitError` at the monitor limit."""
 
     __slots__ = ("_answer", "_process")
@@ -360,7 +368,7 @@ class _WitnessServer(Witness_Server):
         self._process.executor.apply(CancelMonitor(self._process.entry, self._answer))
 
 
-class _HalfServer(_WitnessServer, Half_Server):
+class _LinkHalfServer(_ExitMonitorServer, Half_Server):
     """The object through which the coordinator holds this node's half."""
 
     __slots__ = ("_links", "_name")
@@ -388,4 +396,4 @@ class LinkEndServer(LinkEnd_Server):
         if self._links.is_coordinator_for(self._peer):
             raise FailedError("protocol error: of the two nodes, this one orders the links, not the caller")
         name = ForeignProcess(self._peer.text, id, pid)
-        return {"half": self._links.make(self._process, name, witness)}
+        return {"half": self._links.create_half(self._process, name, witness)}

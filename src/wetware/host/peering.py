@@ -78,14 +78,14 @@ class PeeringServer(Peering_Server):
         if not links.is_coordinator_for(self._peer):
             raise FailedError("protocol error: the calling node coordinates the links between the two nodes")
         process = self._process_by_reference(reference).process
-        await links.decide(process, ForeignProcess(self._peer.text, id, pid), end, linked=linked)
+        await links.coordinate(process, ForeignProcess(self._peer.text, id, pid), end, linked=linked)
 
     async def offered(self, *, reference: Any, context: Any) -> Any:
         return {"capability": await self._guests.remote_nodes.offered(bytes(reference))}
 
     async def resume(self, *, connection: Any, held: Sequence[int], context: Any) -> Any:
         resumption = self._guests.remote_nodes.resumption
-        return {"found": resumption.give(self._peer, bytes(connection), held)}
+        return {"found": resumption.resume_exports(self._peer, bytes(connection), held)}
 
     async def blobs(self, *, context: Any) -> Any:
         return {"source": NodeSource(self._guests.blobs, self._guests.bytecode)}
@@ -103,7 +103,7 @@ class PeeringServer(Peering_Server):
         raise FailedError(f"this node runs without the feature {method!r}")
 
     def _process_by_reference(self, reference: Any) -> ProcessFacade:
-        found = self._guests.remote_nodes.addressed(bytes(reference))
+        found = self._guests.remote_nodes.find_by_reference(bytes(reference))
         if found is None:
             raise FailedError("no such process on this node, or all references to it were released")
         return found

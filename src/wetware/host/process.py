@@ -254,7 +254,7 @@ class Process:
         """
         if not isinstance(other, Process):
             return other.link(cast("Process_Server", self.client))
-        self.executor.check_own(other)
+        self.executor.check_is_local(other)
         self.executor.apply(Link(self.entry, other.entry))
         return COMPLETED
 
@@ -262,7 +262,7 @@ class Process:
         """Undo `link`. Does nothing if the processes are not linked."""
         if not isinstance(other, Process):
             return other.unlink(cast("Process_Server", self.client))
-        self.executor.check_own(other)
+        self.executor.check_is_local(other)
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from wetware.host.process import Process
     from wetware.schema.process_capnp import Process as ProcessClient
 
-__all__ = ["ProcessFacade", "own_process"]
+__all__ = ["ProcessFacade", "local_process_of"]
 
 
 class ProcessFacade(Process_Server):
@@ -36,46 +36,46 @@ class ProcessFacade(Process_Server):
         self._executor_facade = view
         self.process = process
         if view.client_session is not None:
-            view.client_session.process_held(process)
+            view.client_session.acquire_process(process)
 
     def released(self) -> None:
         """Notify the client session that this capability is no longer held."""
         if self._executor_facade.client_session is not None:
-            self._executor_facade.client_session.process_dropped(self.process)
+            self._executor_facade.client_session.release_process(self.process)
 
     @property
-    def by(self) -> Entry | None:
+    def caller(self) -> Entry | None:
         """The calling process, or None if the holder is not a local process."""
-        return self._executor_facade.by
+        return self._executor_facade.caller
 
     async def wait(self, *, context: Any) -> Any:
         return {"exit_code": await self.process.wait()}
 
     async def kill(self, *, context: Any) -> Any:
-        self._apply(Kill(self.process.entry, by=self.by))
+        self._apply(Kill(self.process.entry, by=self.caller))
 
     async def link(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
         theirs = await self._local_process(other)
         if theirs is None:
             await self._executor_facade.remote_nodes.links.link(self, other)
         else:
-            self._apply(Link(self.process.entry, theirs.entry, self.by))
+            self._apply(Link(self.process.entry, theirs.entry, self.caller))
 
     async def unlink(self, *, other: ProcessClient, roundtrip: bool, context: Any) -> Any:
         theirs = await self._local_process(other)
         if theirs is None:
             await self._executor_facade.remote_nodes.links.unlink(self, other)
         else:
-            self._apply(Unlink(self.process.entry, theirs.entry, self.by))
+            self._apply(Unlink(self.process.entry, theirs.entry, self.caller))
 
     async def link_local(self, *, other: int, context: Any) -> Any:
-        self._apply(Link(self.process.entry, self._by_pid(other), self.by))
+        self._apply(Link(self.process.entry, self._by_pid(other), self.caller))
 
     async def unlink_local(self, *, other: int, context: Any) -> Any:
         entry = self.process.executor.table.find(other)
         # Unlinking a process that is not linked, or has ended, is not an error.
-        if entry is not None and self._executor_facade.visible(entry):
-            self._apply(Unlink(self.process.entry, entry, self.by))
+        if entry is not None and self._executor_facade.is_visible(entry):
+            self._apply(Unlink(self.process.entry, entry, self.caller))
 
     async def monitor(self, *, context: Any) -> Any:
         return {"event": str(await self.process.monitor())}
@@ -84,13 +84,13 @@ class ProcessFacade(Process_Server):
         return {"reason": reason_fields(await self.process.monitor())}
 
     async def pause(self, *, context: Any) -> Any:
-        self._apply(Pause(self.process.entry, force=False, by=self.by))
+        self._apply(Pause(self.process.entry, force=False, by=self.caller))
 
     async def suspend(self, *, context: Any) -> Any:
-        self._apply(Pause(self.process.entry, force=True, by=self.by))
+        self._apply(Pause(self.process.entry, force=True, by=self.caller))
 
     async def resume(self, *, context: Any) -> Any:
-        self._apply(Resume(self.process.entry, self.by))
+        self._apply(Resume(self.process.entry, self.caller))
 
     async def id(self, *, context: Any) -> Any:
         return {"id": self.process.id}
@@ -136,16 +136,16 @@ class ProcessFacade(Process_Server):
         self._executor_facade.check()
         if not other:
             raise LocalError("cannot link to a null capability: pass a process")
-        return await own_process(other, self.process.executor)
+        return await local_process_of(other, self.process.executor)
 
     def _by_pid(self, pid: int) -> Entry:
         entry = self.process.executor.table.find(pid)
-        if entry is None or pid == INIT_PID or not self._executor_facade.visible(entry):
+        if entry is None or pid == INIT_PID or not self._executor_facade.is_visible(entry):
             raise LocalError(f"process {pid} not found")
         return entry
 
 
-async def own_process(capability: ProcessClient, executor: Executor) -> Process | None:
+async def local_process_of(capability: ProcessClient, executor: Executor) -> Process | None:
     """Return the process behind a capability, or None if it belongs to another executor."""
     server = local(capability)
     if server is None:

@@ -22,9 +22,9 @@ from wetware.wasm.streams.shared_output import LineOutput, SharedOutput
 if TYPE_CHECKING:
     from wetware.wasm.program import Program
 
-__all__ = ["Cleaner", "ProcessStreams", "new_channel"]
+__all__ = ["OutputFilterFactory", "ProcessStreams", "new_channel"]
 
-Cleaner = Callable[[bytes], bytes]
+OutputFilterFactory = Callable[[bytes], bytes]
 
 
 class ProcessStreams:
@@ -34,7 +34,7 @@ class ProcessStreams:
         clean: creates a filter for each stream that a process inherits (for terminals); None for no filter.
     """
 
-    def __init__(self, clean: Callable[[SharedOutput], Cleaner | None] | None = None) -> None:
+    def __init__(self, clean: Callable[[SharedOutput], OutputFilterFactory | None] | None = None) -> None:
         self._clean = clean
         self._shared: dict[int, SharedOutput] = {}
         self._stdin: InheritedInput | None = None

@@ -27,7 +27,7 @@ from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.host.blob_peers import PeeringBlobs
 from wetware.schema.blobs_capnp import BlobSource
 from wetware.schema.process_capnp import BytecodeCache
-from wetware.services.blobs.core.manifest import AT_ONCE, PIECE, Manifest
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE, Manifest
 from wetware.services.blobs.fetch import ask_nodes
 from wetware.services.blobs.incoming import checked_pieces
 from wetware.services.blobs.transfer import Holder, Transfer
@@ -128,13 +128,13 @@ class Budget:
         self._freed = asyncio.Condition()
         self.used = 0
 
-    async def take(self, size: int) -> None:
+    async def acquire(self, size: int) -> None:
         """Wait until `size` bytes are available, and reserve them."""
         async with self._freed:
             await self._freed.wait_for(lambda: not self.used or self.used + size <= self._max_bytes)
             self.used += size
 
-    async def give_back(self, size: int) -> None:
+    async def release(self, size: int) -> None:
         """Release `size` bytes to other transfers."""
         async with self._freed:
             self.used -= size
@@ -182,7 +182,7 @@ class _Search:
         for source in sources:
             held = source._as(BlobSource)  # noqa: SLF001 - clients are cast with `_as`
             size = await self._request_claim(Holder("the caller", held))
-            if 0 < size <= AT_ONCE and (content := await self._fetch_small(held, size)):
+            if 0 < size <= MAX_BATCH_BYTES and (content := await self._fetch_small(held, size)):
                 return content
         content = await self._fetch_whole_from_any()
         if not content and self._fetcher.cluster_peers is not None:
@@ -253,7 +253,7 @@ class _Search:
             transfer.search_finished = True
             for holder in holders:
                 transfer.offer(holder)
-            await fetcher.budget.take(size)
+            await fetcher.budget.acquire(size)
             try:
                 async with asyncio.timeout(fetcher.patience + size / MIN_BYTES_PER_SECOND):
                     complete = await transfer.run()
@@ -263,7 +263,7 @@ class _Search:
             except TimeoutError:
                 why = "sent it too slowly"
             finally:
-                await fetcher.budget.give_back(size)
+                await fetcher.budget.release(size)
             self._failures |= (
                 dict.fromkeys((holder.name for holder in holders), why) | transfer.drop_reasons()
             )
@@ -297,19 +297,19 @@ class _Search:
             size = self._check_size(part.size)
             content = bytearray(part.chunk)
             limit.reschedule(None)  # time spent waiting for the budget is not the holder's fault
-            await fetcher.budget.take(size)
+            await fetcher.budget.acquire(size)
             try:
                 limit.reschedule(loop.time() + fetcher.patience + size / MIN_BYTES_PER_SECOND)
                 while part.chunk and len(content) < size:
                     part = await cache.part(cid=self._cid.binary, offset=len(content), limit=PIECE)
                     content += part.chunk
             finally:
-                await fetcher.budget.give_back(size)
+                await fetcher.budget.release(size)
         return bytes(content)
 
     async def _matches_cid(self, content: bytes | memoryview) -> bool:
         # Hashing a large program would block the event loop.
-        cid = Cid.of(content) if len(content) <= AT_ONCE else await asyncio.to_thread(Cid.of, content)
+        cid = Cid.of(content) if len(content) <= MAX_BATCH_BYTES else await asyncio.to_thread(Cid.of, content)
         return cid == self._cid
 
     def _failure_message(self) -> str:

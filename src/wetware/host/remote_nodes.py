@@ -121,7 +121,7 @@ class RemoteNodes:
         node = b"" if self.cluster_peers is None else self.cluster_peers.me.binary
         return {"node": node, "reference": reference, "pid": process.process.pid}
 
-    def addressed(self, reference: bytes) -> ProcessFacade | None:
+    def find_by_reference(self, reference: bytes) -> ProcessFacade | None:
         """Return the process with this reference, or None."""
         return self._processes_by_reference.get(reference)
 
@@ -144,7 +144,7 @@ class RemoteNodes:
 
     async def offered(self, reference: bytes) -> Client:
         """Return the capability that a local process offers. Raises the same errors as `introduce`."""
-        found = self.addressed(reference)
+        found = self.find_by_reference(reference)
         if found is None:
             raise FailedError("no such process on this node, or all references to it were released")
         return await found.process.capability()

@@ -166,7 +166,7 @@ class Resumption:
             return
 
     # --- the exporting side ---
-    def give(self, peer: PeerId, name: bytes, numbers: Iterable[int]) -> Sequence[Any]:
+    def resume_exports(self, peer: PeerId, name: bytes, numbers: Iterable[int]) -> Sequence[Any]:
         """Return the capabilities that a node held over a lost connection, as `Peering.resume` results."""
         connection = self._open.get((peer, name))
         if connection is not None:  # this end has not noticed the loss yet

@@ -14,12 +14,12 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import AccountLimits
     from wetware.schema.core_capnp import Limits as WireLimits
 
-__all__ = ["limits_of", "most_of"]
+__all__ = ["effective_limits", "max_limits_for"]
 
 _LIMIT_NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
 
-def most_of(account: AccountLimits) -> Limits:
+def max_limits_for(account: AccountLimits) -> Limits:
     """Return the maximum limits for a process of an account."""
     return Limits(
         **{
@@ -30,7 +30,7 @@ def most_of(account: AccountLimits) -> Limits:
     )
 
 
-def limits_of(asked: WireLimits, allowed: Limits, *, strict: bool = False) -> Limits:
+def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False) -> Limits:
     """Combine the requested and the allowed limits of a new process. A value of 0 requests the default.
 
     Args:
@@ -48,7 +48,7 @@ def limits_of(asked: WireLimits, allowed: Limits, *, strict: bool = False) -> Li
 
 @lru_cache(maxsize=64)
 def _capped_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) -> Limits:
-    """Implement `limits_of` on hashable values. Cached, since repeated runs request the same limits."""
+    """Implement `effective_limits` on hashable values. Cached, since runs often request the same limits."""
     asked = dict(zip(_LIMIT_NAMES, values, strict=True))
     for name in _LIMIT_NAMES if strict else ():
         wanted, maximum = asked[name], getattr(allowed, name)

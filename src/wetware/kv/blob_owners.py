@@ -6,14 +6,14 @@ import contextlib
 import re
 from typing import Final
 
-from wetware.cluster.core.policy import TENANTS
+from wetware.cluster.core.policy import TENANT_PREFIX_ROOT
 from wetware.errors import WetwareError
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 
 __all__ = ["hold_for", "key_owner", "parse_holds"]
 
-_OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANTS}(\w{{46,}})/")
+_OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANT_PREFIX_ROOT}(\w{{46,}})/")
 
 
 def key_owner(key: str) -> str:

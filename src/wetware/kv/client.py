@@ -19,7 +19,7 @@ from wetware.kv.core.transaction import Committed, CompactedError, Event, Item, 
 from wetware.schema.store_capnp import Lease as LeaseClient
 from wetware.schema.store_capnp import Store as StoreClient
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.spawn.node_age import reject_old_node
+from wetware.spawn.old_nodes import reject_old_node
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Collection, Mapping

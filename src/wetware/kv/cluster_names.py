@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from wetware.errors import RemoteError, WetwareError
 from wetware.kv.core.transaction import CompactedError, Lease, Transaction
 from wetware.services.capstore.liveness import is_lost
-from wetware.services.capstore.shared_names import Elsewhere
+from wetware.services.capstore.shared_names import RemoteLocation
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ClusterNames"]
 
-RECORDS: Final = ".ww/names/"
+RECORD_PREFIX: Final = ".ww/names/"
 _TOMBSTONE: Final = b"deleted"
 _LEASE_SECONDS: Final = 10.0
 """How long a node's names stay registered after the node becomes unreachable."""
@@ -64,7 +64,7 @@ class _Record(NamedTuple):
     """The record of a name: its version in the store, and the location of the capability."""
 
     version: int
-    place: Elsewhere
+    place: RemoteLocation
 
 
 class ClusterNames:
@@ -117,7 +117,7 @@ class ClusterNames:
         number = secrets.randbits(63)
         self._local[number] = _LocalEntry(name, capability, quota)
         try:
-            versions = None if expected is None else {RECORDS + name: record.version if record else 0}
+            versions = None if expected is None else {RECORD_PREFIX + name: record.version if record else 0}
             committed = await self._write(name, number, versions)
             if not committed:
                 return 0
@@ -132,7 +132,7 @@ class ClusterNames:
         return f"live {self._store.service.home or '-'} {number}".encode()
 
     async def _write(self, name: str, number: int, expected: dict[str, int] | None) -> Committed:
-        value = {RECORDS + name: self._value(number)}
+        value = {RECORD_PREFIX + name: self._value(number)}
         for attempt in range(2):
             async with self._lease_lock:
                 if not self._lease:
@@ -157,7 +157,7 @@ class ClusterNames:
         return True
 
     async def _delete(self, name: str) -> None:
-        key = RECORDS + name
+        key = RECORD_PREFIX + name
         committed = await self._store.commit(Transaction(puts={key: _TOMBSTONE}))
         self._apply(name, _TOMBSTONE, committed.revision)
         self._ahead[name] = committed.revision
@@ -177,7 +177,7 @@ class ClusterNames:
             if deleted:
                 await self._delete(name)
             else:
-                key = RECORDS + name
+                key = RECORD_PREFIX + name
                 await self._store.commit(Transaction({key: record.version}, {}, (key,)))
 
     # --- following the store
@@ -186,10 +186,10 @@ class ClusterNames:
         after, more = "", True
         found: set[str] = set()
         while more:
-            page: tuple[list[Item], bool, int] = await self._store.page(RECORDS + prefix, after, 1000)
+            page: tuple[list[Item], bool, int] = await self._store.page(RECORD_PREFIX + prefix, after, 1000)
             items, more, revision = page
             for item in items:
-                after, name = item.key, item.key.removeprefix(RECORDS)
+                after, name = item.key, item.key.removeprefix(RECORD_PREFIX)
                 found.add(name)
                 self._apply(name, item.value, item.version)
                 self._ahead[name] = item.version
@@ -211,16 +211,16 @@ class ClusterNames:
         with contextlib.suppress(CompactedError, TimeoutError):
             async with asyncio.timeout(_REPLAY_TIMEOUT_SECONDS):
                 while name in self._records and since < revision:
-                    events, since = await self._store.events(RECORDS + name, since)
+                    events, since = await self._store.events(RECORD_PREFIX + name, since)
                     for key, value, version in events:
                         seen = max(self._ahead.get(name, 0), self._applied_revision)
-                        if key == RECORDS + name and version > seen:
+                        if key == RECORD_PREFIX + name and version > seen:
                             self._apply(name, value, version)
                             self._ahead[name] = version
 
-    async def fetch(self, place: Elsewhere) -> Client:
+    async def fetch(self, place: RemoteLocation) -> Client:
         """See `SharedNames.fetch`."""
-        return await self._store.named_at(place.home, place.number)
+        return await self._store.fetch_named_capability(place.home, place.number)
 
     async def _follow(self) -> None:
         since: int | None = None
@@ -229,7 +229,7 @@ class ClusterNames:
                 if since is None:
                     since = (await self._store.get(()))[1]
                     await self.refresh("")
-                events, since = await self._store.events(RECORDS, since)
+                events, since = await self._store.events(RECORD_PREFIX, since)
             except CompactedError:
                 since = None
                 continue
@@ -238,7 +238,7 @@ class ClusterNames:
                 await asyncio.sleep(_RETRY_INTERVAL_SECONDS)
                 continue
             for key, value, version in events:
-                name = key.removeprefix(RECORDS)
+                name = key.removeprefix(RECORD_PREFIX)
                 if version > self._ahead.get(name, 0):
                     self._apply(name, value, version)
             self._ahead = {name: version for name, version in self._ahead.items() if version > since}
@@ -251,7 +251,7 @@ class ClusterNames:
             return
         words = (value or b"").decode(errors="replace").split()
         if len(words) >= 3 and words[0] == "live" and words[2].isdigit():
-            place = Elsewhere(words[1].removeprefix("-"), int(words[2]))
+            place = RemoteLocation(words[1].removeprefix("-"), int(words[2]))
             local = self._local.get(place.number)
             if local is None and place.home == self._store.service.home:
                 self._records[name] = _Record(version, place)
@@ -274,12 +274,12 @@ class ClusterNames:
             if local is not None and not is_lost(local.capability):
                 self._run(self._reregister(name, local))
             if table.version(name):
-                table.lose(name, table.get(name)[0])
+                table.mark_lost(name, table.get(name)[0])
         else:
             return
         if old is not None and (name not in self._records or self._records[name].place != old.place):
             self._local.pop(old.place.number, None)
-        self._node.told(name)
+        self._node.notify_watchers(name)
 
     async def _reregister(self, name: str, local: _LocalEntry) -> None:
         with contextlib.suppress(WetwareError):

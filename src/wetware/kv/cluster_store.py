@@ -3,7 +3,7 @@
 Invariants:
 
 1. `core/group.py` decides from the heartbeats which node serves a request, and which creates the store.
-   `store_copy.py` manages this node's own replica.
+   `local_replica.py` manages this node's own replica.
 2. A node without a data directory has no replica, but can still use the store.
 3. Outside a cluster, a node with a data directory has a store of its own.
 
@@ -27,18 +27,18 @@ from wetware.errors import (
     WetwareError,
 )
 from wetware.kv.backup.server import BackupServer
-from wetware.kv.core.group import ETCD, Copy, where
+from wetware.kv.core.group import ETCD, ReplicaState, choose_route
 from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS
 from wetware.kv.core.transaction import CompactedError
 from wetware.kv.etcd import EtcdAddress, EtcdEngine
 from wetware.kv.etcd.member import check_setup
 from wetware.kv.fencing import advance_past
+from wetware.kv.local_replica import LocalReplica
 from wetware.kv.member_server import MemberServer
 from wetware.kv.named_blobs import NamedBlobs
 from wetware.kv.operations import Operations
 from wetware.kv.remote import RemoteEngine
 from wetware.kv.server import StoreService
-from wetware.kv.store_copy import LocalReplica
 from wetware.kv.store_neighbours import StoreNeighbours
 from wetware.schema.store_capnp import Member_Server
 
@@ -144,7 +144,7 @@ class ClusterStore:
             records,
             start,
             ns,
-            own=lambda: self.copy,
+            own=lambda: self.replica_state,
             member=self.member,
             announce=announce,
             admits=admits,
@@ -188,10 +188,10 @@ class ClusterStore:
 
     # --- this node's replica
     @property
-    def copy(self) -> Copy | None:
+    def replica_state(self) -> ReplicaState | None:
         """The state of this node's replica; None if the node cannot hold one."""
         if self._etcd is not None:
-            return Copy(ETCD, 0, empty=False)
+            return ReplicaState(ETCD, 0, empty=False)
         return self.own.state
 
     @property
@@ -201,7 +201,7 @@ class ClusterStore:
             return True
         if self._neighbours is None:
             return self.own.engine is not None
-        return any(copy.store and not copy.empty for copy in self._neighbours.copies().values())
+        return any(copy.store and not copy.empty for copy in self._neighbours.replicas().values())
 
     async def recover(self) -> str:
         """Start a new store from a surviving replica, and return its id; see `Operations.recover`.
@@ -211,9 +211,9 @@ class ClusterStore:
         """
         return await (self.service.operations or self.own).recover()
 
-    async def not_ready(self) -> str:
-        """See `Operations.not_ready`."""
-        return "" if self.service.operations is None else await self.service.operations.not_ready()
+    async def not_ready_reason(self) -> str:
+        """See `Operations.not_ready_reason`."""
+        return "" if self.service.operations is None else await self.service.operations.not_ready_reason()
 
     async def _check_replica(self, neighbours: StoreNeighbours) -> None:
         while True:
@@ -241,7 +241,7 @@ class ClusterStore:
             self._fail_calls_without_quorum()
             if self.own.failure:
                 with contextlib.suppress(WetwareError, OSError):  # callers get the error from `own.failure`
-                    await self.own.opened()
+                    await self.own.open_or_create()
 
     # --- routing
     async def _select_engine(self) -> Engine:
@@ -278,7 +278,7 @@ class ClusterStore:
         """Return this node's engine if it can accept a write immediately; see `StoreService.local_engine`."""
         own = self.own.engine
         known = self._cached_engine(asyncio.get_running_loop().time())
-        return own if own is not None and known is own and own.is_led else None
+        return own if own is not None and known is own and own.has_leader else None
 
     async def _find_engine(self) -> Engine:
         neighbours = self._neighbours
@@ -287,18 +287,18 @@ class ClusterStore:
                 self._etcd_engine = EtcdEngine(self._etcd, "ww" if neighbours is None else neighbours.ns)
             return self._etcd_engine
         if neighbours is None:
-            if not self.own.kept:
+            if not self.own.is_enabled:
                 raise LocalError(
                     "this node has no store: give it a data directory with `Node(data=DIR)`, or join a "
                     "cluster whose nodes have one"
                 )
-            return await self.own.opened()
+            return await self.own.open_or_create()
         while True:
             discovery_settled = neighbours.discovery_settled()
-            copies = neighbours.copies()
+            copies = neighbours.replicas()
             try:
-                route = where(neighbours.me, copies)
-                self.own.remember(copies)
+                route = choose_route(neighbours.me, copies)
+                self.own.record_store_id(copies)
             except BrokenError as error:
                 if discovery_settled and (ignored := neighbours.ignored()):
                     raise BrokenError(
@@ -309,7 +309,7 @@ class ClusterStore:
             else:
                 if route.kind == "here":
                     try:
-                        return await self.own.opened()
+                        return await self.own.open_or_create()
                     except BrokenError:  # its disk has failed
                         store = copies[neighbours.me].store
                         others = (peer for peer, copy in copies.items() if copy.store == store)
@@ -320,9 +320,9 @@ class ClusterStore:
                     return await self._remote_engine(route.peers)
                 if discovery_settled:
                     if route.kind == "ask":
-                        await neighbours.found(route.peers[0])
-                    elif not await neighbours.have_store():
-                        return await self.own.opened()
+                        await neighbours.create_store_at(route.peers[0])
+                    elif not await neighbours.any_has_store():
+                        return await self.own.open_or_create()
                     continue
             await asyncio.sleep(0.05)
 
@@ -331,7 +331,7 @@ class ClusterStore:
             assert self._neighbours is not None, "this node is in a cluster"
             if self._remote is not None:
                 await self._remote[1].close()
-            self._remote = (peers, RemoteEngine([self._neighbours.holder(peer) for peer in peers]))
+            self._remote = (peers, RemoteEngine([self._neighbours.replica_connector(peer) for peer in peers]))
         return self._remote[1]
 
     async def _read(self, request: Callable[[Engine], Awaitable[T]], *, forever: bool = False) -> T:
@@ -399,9 +399,9 @@ class ClusterStore:
             NoMajorityError: too few voters are reachable.
         """
         engine = self.own.engine
-        if engine is None or self._neighbours is None or engine.is_led:
+        if engine is None or self._neighbours is None or engine.has_leader:
             return
-        status, copies = engine.node.status(), self._neighbours.copies().values()
+        status, copies = engine.node.status(), self._neighbours.replicas().values()
         living = sum(copy.member in status.voters for copy in copies)
         if status.voters and living <= len(status.voters) // 2:
             raise NoMajorityError(
@@ -423,7 +423,7 @@ class ClusterStore:
             members = self.own.engine.node.status().voters
         else:
             raise BrokenError("this node's replica of the store was closed: try again")
-        peers = {copy.member: peer for peer, copy in self._neighbours.copies().items()}
+        peers = {copy.member: peer for peer, copy in self._neighbours.replicas().items()}
         voters = [peers.get(member) for member in members]
         if voters.count(None) * 2 >= len(voters):  # heartbeats can lag behind Raft
             raise BrokenError("a majority of the store's voters cannot be reached: start them again")
@@ -469,7 +469,7 @@ class ClusterStore:
         self._leases.difference_update(numbers)
 
     # --- requests to and from other nodes
-    async def named_at(self, home: str, number: int) -> Client:
+    async def fetch_named_capability(self, home: str, number: int) -> Client:
         """Fetch the capability behind a cluster-wide name from the node that holds it.
 
         Args:
@@ -489,7 +489,7 @@ class ClusterStore:
         """Return the `Member` capability that this node serves to other nodes."""
         return MemberServer(self)
 
-    async def stays(self, start: int) -> None:
+    async def wait_until_left(self, start: int) -> None:
         """Wait until this node leaves the cluster. Return immediately if it has restarted since `start`."""
         if self._neighbours is not None and self._neighbours.start == start:
             await self._closing.wait()

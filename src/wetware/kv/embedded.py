@@ -14,21 +14,21 @@ import asyncio
 from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.capnp.wire.builder import MessageBuilder, root_image
+from wetware.capnp.wire.builder import MessageBuilder, root_template
 from wetware.errors import BrokenError, OutcomeUnknownError
 from wetware.kv.core.entries import (
     NewerEntryError,
     apply,
     commit_entry,
-    end_entry,
     grant_entry,
     outcome_of,
     read_snapshot,
+    revoke_leases_entry,
     snapshot_parts,
     success_revision,
 )
 from wetware.kv.core.keyspace import Keyspace
-from wetware.raft.core import NOBODY, EntryType, Snapshot
+from wetware.raft.core import NO_NODE, EntryType, Snapshot
 from wetware.raft.node import CannotApplyError, RaftNode
 from wetware.raft.node.core.replica import snapshot_head
 from wetware.raft.node.deferred_answers import DeferredAnswer
@@ -52,9 +52,15 @@ if TYPE_CHECKING:
 
     Render = Callable[[Answer], dict[str, Any]]
 
-__all__ = ["CommitAnswer", "EmbeddedEngine", "committed", "describe_failure", "encode_initial_snapshot"]
+__all__ = [
+    "CommitAnswer",
+    "EmbeddedEngine",
+    "decode_commit_result",
+    "describe_failure",
+    "encode_initial_snapshot",
+]
 
-_SUCCESS_PREFIX: Final = root_image(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
+_SUCCESS_PREFIX: Final = root_template(Store.CommitResults.Builder)[0][:16] + (1).to_bytes(8, "little")
 _SUCCESS_SUFFIX: Final = bytes(8)
 """The constant bytes that precede and follow the revision in a `Store.CommitResults` message."""
 
@@ -132,7 +138,7 @@ def _first_write_index(log: Log) -> int:
 
 
 class CommitAnswer(DeferredAnswer):
-    """The deferred response to a commit call. Raft completes it with its result; see `committed`.
+    """The deferred response to a commit call. Raft completes it with its result; see `decode_commit_result`.
 
     Attributes:
         node: the member that received the call.
@@ -171,7 +177,7 @@ def describe_failure(failure: BaseException) -> str:
     return f"this node's replica of the store has failed ({cause}); the node reopens it automatically"
 
 
-def committed(answer: Answer) -> Committed:
+def decode_commit_result(answer: Answer) -> Committed:
     """Decode the outcome of a write from Raft's result. Raises like `outcome_of`."""
     return outcome_of(result_of(answer))
 
@@ -184,7 +190,7 @@ class EmbeddedEngine:
         lookup: connects to the other members.
         log: the member's durable log.
         founder: whether this member creates a new store.
-        content: the initial data of a new store, as returned by the method `content`.
+        content: the initial data of a new store, as returned by `snapshot_bytes`.
         options: the Raft settings.
 
     Attributes:
@@ -215,9 +221,9 @@ class EmbeddedEngine:
         return self._machine.keyspace
 
     @property
-    def is_led(self) -> bool:
+    def has_leader(self) -> bool:
         """Whether this member knows a leader."""
-        return self.node.member.core.lead != NOBODY
+        return self.node.member.core.lead != NO_NODE
 
     @property
     def empty(self) -> bool:
@@ -242,7 +248,7 @@ class EmbeddedEngine:
             if not waiting.done():
                 waiting.set_exception(BrokenError("this node has stopped"))
 
-    async def content(self) -> bytes:
+    async def snapshot_bytes(self) -> bytes:
         """Return a snapshot of the applied state, as the initial data of a new store."""
         parts = []
         try:
@@ -256,7 +262,7 @@ class EmbeddedEngine:
     async def _put(self, entry: bytes) -> Committed:
         answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         self.node.ask_put(answer, b"", entry)
-        return committed(await answer)
+        return decode_commit_result(await answer)
 
     async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
         """See `Engine.get`."""
@@ -307,4 +313,4 @@ class EmbeddedEngine:
 
     async def end(self, leases: Iterable[int]) -> None:
         """See `Engine.end`."""
-        await self._put(end_entry(leases))
+        await self._put(revoke_leases_entry(leases))

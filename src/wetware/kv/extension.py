@@ -45,7 +45,7 @@ class KvExtension(Extension):
         self._data = data
         self._etcd = etcd
         self._sessions = sessions
-        guests.cap_store.share_through(self._cluster_names)
+        guests.cap_store.set_shared_names_provider(self._cluster_names)
 
     @cached_property
     def store(self) -> ClusterStore:
@@ -65,7 +65,7 @@ class KvExtension(Extension):
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         held: dict[str, Server] = {}
-        if (store := self.store.service.granted(account, grant)) is not None:
+        if (store := self.store.service.handle_for_grant(account, grant)) is not None:
             held["store"] = store
         if "backup" in grant and not introduced:
             held["backup"] = self.store.backups
@@ -102,10 +102,10 @@ class KvExtension(Extension):
         return grant is not None and PEERING in grant
 
     def metadata(self) -> Sequence[str]:
-        from wetware.kv.core.group import COPY_KEY, VOTER
+        from wetware.kv.core.group import REPLICA_META_KEY, VOTER_META
 
-        voter, replica = [VOTER] if self.store.own.votes else [], self.store.copy
-        return voter if replica is None else [*voter, f"{COPY_KEY}={replica}"]
+        voter, replica = [VOTER_META] if self.store.own.is_voter else [], self.store.replica_state
+        return voter if replica is None else [*voter, f"{REPLICA_META_KEY}={replica}"]
 
     async def metrics(self) -> Sequence[Metric]:
         from wetware.kv.metrics import store_metrics

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import WetwareError
 from wetware.kv.core import group
-from wetware.kv.core.group import Copy, next_change
+from wetware.kv.core.group import ReplicaState, next_change
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -48,13 +48,13 @@ log: Final = logging.getLogger("wetware.store")
 class Neighbours(Protocol):
     """The other nodes of the cluster."""
 
-    def copies(self) -> Mapping[str, Copy]:
+    def replicas(self) -> Mapping[str, ReplicaState]:
         """Return the replicas of all live nodes with a data directory, including this one, by peer id."""
 
     def zones(self) -> Mapping[str, str]:
         """Return the zone of each node that has one, by peer id."""
 
-    def heard(self, peer: str, copy: Copy) -> None:
+    def record_replica(self, peer: str, copy: ReplicaState) -> None:
         """Record a node's new replica before its heartbeats report it."""
 
     async def member(self, peer: str) -> Member:
@@ -92,29 +92,29 @@ class Leader:
             while True:
                 now = asyncio.get_running_loop().time()
                 self._arrival_times = {
-                    peer: self._arrival_times.get(peer, now) for peer in self._neighbours.copies()
+                    peer: self._arrival_times.get(peer, now) for peer in self._neighbours.replicas()
                 }
-                if self._engine.node.member.leads():
-                    self._watch_homes()
+                if self._engine.node.member.is_leader():
+                    self._watch_lease_owners()
                     try:
                         await self._change_group()
                     except WetwareError as error:
                         log.info("cannot change the store's membership: %s", error)
                 else:
                     self._silent_since.clear()
-                    self._stop_watching_homes()
+                    self._stop_watching_lease_owners()
                 await asyncio.sleep(_POLL_INTERVAL_SECONDS)
         finally:
-            self._stop_watching_homes()
+            self._stop_watching_lease_owners()
 
-    def _stop_watching_homes(self) -> None:
+    def _stop_watching_lease_owners(self) -> None:
         for task in self._home_watchers.values():
             task.cancel()
         self._home_watchers.clear()
 
     # --- membership
     async def _change_group(self) -> None:
-        status, copies = self._engine.node.status(), self._neighbours.copies()
+        status, copies = self._engine.node.status(), self._neighbours.replicas()
         now = asyncio.get_running_loop().time()
         living = {copy.member for copy in copies.values() if copy.store == self._store}
         members = {*status.voters, *status.learners}
@@ -145,7 +145,9 @@ class Leader:
             joining = await self._neighbours.member(change.peer)
             number = (await joining.join(store=self._store)).member
             del self._join_refusals[change.peer]
-            self._neighbours.heard(change.peer, Copy(self._store, number, self._engine.empty))
+            self._neighbours.record_replica(
+                change.peer, ReplicaState(self._store, number, self._engine.empty)
+            )
             await self._engine.node.add(number, voter=False)
         elif change.goal == "voter":
             await self._engine.node.add(change.member)
@@ -153,7 +155,7 @@ class Leader:
             await self._engine.node.remove(change.member)
         log.info("node %s is now a %s of the store", change.peer or f"{change.member:x}", change.goal)
 
-    async def _was_wiped(self, member: int, copies: Mapping[str, Copy]) -> bool:
+    async def _was_wiped(self, member: int, copies: Mapping[str, ReplicaState]) -> bool:
         """Return whether an unreachable member's node has rejoined the cluster without its replica."""
         lineage = self._history().get(member)
         if lineage is None or lineage.peer not in copies:
@@ -162,14 +164,14 @@ class Leader:
         return (await (await self._neighbours.member(lineage.peer)).copy()).member != member
 
     # --- leases
-    def _watch_homes(self) -> None:
+    def _watch_lease_owners(self) -> None:
         homes = {lease.home for lease in self._engine.keyspace.leases.values()}
         for home in homes - self._home_watchers.keys():
             task = asyncio.create_task(self._watch(home), name=f"leases of {home}")
             self._home_watchers[home] = task
-            task.add_done_callback(partial(self._forget_home, home))
+            task.add_done_callback(partial(self._forget_lease_owner, home))
 
-    def _forget_home(self, home: str, _task: asyncio.Task[None]) -> None:
+    def _forget_lease_owner(self, home: str, _task: asyncio.Task[None]) -> None:
         self._home_watchers.pop(home, None)
 
     async def _watch(self, home: str) -> None:

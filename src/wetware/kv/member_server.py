@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import BrokenError, RemoteError
-from wetware.kv.core.group import Copy
+from wetware.kv.core.group import ReplicaState
 from wetware.kv.core.history import encode
 from wetware.schema.store_capnp import Member_Server
 from wetware.services.blobs.core.access import Hold
@@ -26,11 +26,11 @@ class MemberServer(Member_Server):
         self._store = store
 
     async def copy(self, *, context: Any) -> Any:
-        copy = self._store.copy or Copy()
-        return {**copy._asdict(), "replaced": self._store.own.replaced}
+        copy = self._store.replica_state or ReplicaState()
+        return {**copy._asdict(), "replaced": self._store.own.replaced_store_ids}
 
     async def store(self, *, context: Any) -> Any:
-        return {"store": self._store.service.whole()}
+        return {"store": self._store.service.peer_handle()}
 
     async def backups(self, *, context: Any) -> Any:
         return {"backups": self._store.backups}
@@ -42,7 +42,7 @@ class MemberServer(Member_Server):
         return {"member": await self._store.own.create_replica(store)}
 
     async def compare(self, *, store: str, member: int, peer: str, history: Any, context: Any) -> Any:
-        guard, copy = self._store.own.guard, self._store.copy
+        guard, copy = self._store.own.guard, self._store.replica_state
         if guard is None or copy is None or copy.store != store:
             raise BrokenError(f"this node has no replica of the store {store[:8]}")
         accepted = await guard.receive(peer, member, bytes(history))
@@ -57,7 +57,7 @@ class MemberServer(Member_Server):
         await engine.node.remove(member)
 
     async def alive(self, *, start: int, context: Any) -> None:
-        await self._store.stays(start)
+        await self._store.wait_until_left(start)
 
     async def named(self, *, number: int, context: Any) -> Any:
         return {"capability": self._store.named(number)}
@@ -71,7 +71,9 @@ class MemberServer(Member_Server):
                 raise RemoteError("this node does not keep saved sessions")
             await self._store.sessions.keep(name, owner, until)
         else:
-            await self._store.blobs.keep(name, Hold(owner, "named", private=not shared), limited=limited)
+            await self._store.blobs.fetch_and_hold(
+                name, Hold(owner, "named", private=not shared), limited=limited
+            )
 
     async def forget(self, *, cid: Any, owner: str, context: Any) -> None:
         if self._store.sessions is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from wetware.base.metrics import Metric
-from wetware.kv.core.group import Copy
+from wetware.kv.core.group import ReplicaState
 from wetware.kv.core.keyspace import MAX_STORE_BYTES
 
 if TYPE_CHECKING:
@@ -33,12 +33,16 @@ def store_metrics(store: ClusterStore, members: Iterable[Record]) -> list[Metric
     if engine is None:
         return metrics
     status, keyspace = engine.node.status(), engine.keyspace
-    live = {replica.member for record in members if (replica := Copy.of(record.beat.meta)) is not None}
+    live = {
+        replica.member
+        for record in members
+        if (replica := ReplicaState.from_meta(record.beat.meta)) is not None
+    }
     reachable = len({*live, status.id}.intersection(status.voters))
     working = reachable - bool(store.own.failure and status.id in status.voters)
     return [
         *metrics,
-        Metric("store_has_leader", "1 if the replica knows a leader.", engine.is_led),
+        Metric("store_has_leader", "1 if the replica knows a leader.", engine.has_leader),
         Metric("store_is_leader", "1 if the replica is the leader.", status.leader == status.id),
         Metric("store_has_quorum", "1 if most voters are available.", working > len(status.voters) // 2),
         Metric("store_voters", "Voters in the Raft group.", len(status.voters)),

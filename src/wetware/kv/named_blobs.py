@@ -27,9 +27,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LimitError, WetwareError
 from wetware.kv.blob_owners import hold_for, parse_holds
-from wetware.kv.core.group import LARGE_CLUSTER_NODES, LARGE_CLUSTER_VOTERS, VOTERS, Copy
+from wetware.kv.core.group import DEFAULT_VOTER_COUNT, LARGE_CLUSTER_NODES, LARGE_CLUSTER_VOTERS, ReplicaState
 from wetware.kv.core.transaction import Transaction
-from wetware.services.blobs.core.access import UNCLAIMED, Hold
+from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.spreading import order, spread
 
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NamedBlobs"]
 
-RECORDS: Final = ".ww/blobs/"
+RECORD_PREFIX: Final = ".ww/blobs/"
 NODE_LOST_SECONDS: Final = 60.0
 """How long a node must be unreachable before its blobs count as lost."""
 UNNAMED_RETENTION_SECONDS: Final = 3600.0
@@ -73,7 +73,7 @@ class NamedBlobs:
         self._store = store
         self._neighbours: StoreNeighbours | None = None
         self._scan_requested = asyncio.Event()
-        self._caught_up_replica: Copy | None = None
+        self._caught_up_replica: ReplicaState | None = None
         self._last_seen: dict[str, float] = {}
         self._unreferenced_since: dict[tuple[BlobCid, Hold], float] = {}
         self._previously_referenced: set[BlobCid] = set()
@@ -99,7 +99,7 @@ class NamedBlobs:
             named = [each for cid in found if (each := await self._authorize_hold(cid, hold, writer))]
             await asyncio.gather(*(self._replicate(*each, limited=bool(writer)) for each in named))
             lines[hold] = "\n".join(f"{cid} {each.owner}".rstrip() for cid, each in named).encode()
-        return {RECORDS + key: lines[hold] for key, hold in holds.items()}
+        return {RECORD_PREFIX + key: lines[hold] for key, hold in holds.items()}
 
     async def _authorize_hold(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
         """Check that a hold may be placed on a blob, and return the blob with its hold.
@@ -119,7 +119,7 @@ class NamedBlobs:
 
     async def _replicate(self, cid: BlobCid, hold: Hold, *, limited: bool) -> None:
         if self._neighbours is None:
-            await self.keep(cid, hold, limited=limited)
+            await self.fetch_and_hold(cid, hold, limited=limited)
             return
         neighbours = self._neighbours
         refusals: list[LimitError] = []
@@ -137,7 +137,7 @@ class NamedBlobs:
 
         voters = await self._store.voters()
         while True:
-            candidates, wanted = _candidates(cid, neighbours.copies(), voters)
+            candidates, wanted = _candidates(cid, neighbours.replicas(), voters)
             count, failure = await spread(candidates, wanted, request)
             if voters:
                 count, wanted = len(holders.intersection(voters)), len(voters)
@@ -149,7 +149,7 @@ class NamedBlobs:
             if not voters or len(holders.intersection(voters)) > len(voters) // 2:
                 return
 
-    async def keep(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
+    async def fetch_and_hold(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
         """Fetch a blob and add a hold on it.
 
         With `limited`, raise `LimitError` if the owner's limit is hit.
@@ -170,7 +170,9 @@ class NamedBlobs:
         """Release an account's holds on a blob at once, unless it is a saved session."""
         store = (await self._blobs.opened()).store
         if await asyncio.to_thread(store.private_to, cid) is None:
-            await asyncio.to_thread(store.discard, cid, lambda hold: hold.owner == owner or hold == UNCLAIMED)
+            await asyncio.to_thread(
+                store.discard, cid, lambda hold: hold.owner == owner or hold == LEGACY_HOLD
+            )
 
     async def forget_everywhere(self, cid: BlobCid, owner: str) -> None:
         """Run `forget` on all reachable nodes.
@@ -201,11 +203,11 @@ class NamedBlobs:
             await asyncio.wait([self._following])
         self._following = self._neighbours = None
 
-    async def caught_up(self) -> bool:
+    async def wait_caught_up(self) -> bool:
         """Wait briefly for this voter to try fetching all referenced blobs, and return whether it has."""
         self._scan_requested.set()
         for _ in range(20):
-            if self._caught_up_replica == self._store.copy:
+            if self._caught_up_replica == self._store.replica_state:
                 return True
             await asyncio.sleep(0.05)
         return False
@@ -223,7 +225,7 @@ class NamedBlobs:
 
     async def _scan(self) -> None:
         assert self._neighbours is not None, "this node is in a cluster"
-        copies, now = self._neighbours.copies(), asyncio.get_running_loop().time()
+        copies, now = self._neighbours.replicas(), asyncio.get_running_loop().time()
         if self._neighbours.me not in copies or not any(copy.store for copy in copies.values()):
             return  # this node has no data directory, or there is no store yet
         self._last_seen.update(dict.fromkeys(copies, now))
@@ -241,7 +243,7 @@ class NamedBlobs:
             try:
                 for hold in named[cid]:
                     if cid in mine or (cid, hold) not in held:
-                        await self.keep(cid, hold)
+                        await self.fetch_and_hold(cid, hold)
             except (WetwareError, OSError) as error:
                 log.warning("this node could not fetch the referenced blob %s: %s", cid, error)
         self._committed = {
@@ -252,7 +254,8 @@ class NamedBlobs:
         unnamed = [(cid, hold) for cid, hold in held if hold not in named.get(cid, ())]
         self._unreferenced_since = {each: self._unreferenced_since.get(each, now) for each in unnamed}
         for (cid, hold), since in list(self._unreferenced_since.items()):
-            # A replaced state of a function is never read again, and `keep` may just have pinned it again.
+            # A replaced state of a function is never read again, and `fetch_and_hold` may just have pinned it
+            # again.
             replaced = (
                 cid in self._previously_referenced
                 and cid not in named
@@ -276,8 +279,8 @@ class NamedBlobs:
         named: dict[BlobCid, set[Hold]] = {}
         after, more = "", True
         while more:
-            records, more, _ = await self._store.page(RECORDS, after, 100)
-            keys = [record.key.removeprefix(RECORDS) for record in records]
+            records, more, _ = await self._store.page(RECORD_PREFIX, after, 100)
+            keys = [record.key.removeprefix(RECORD_PREFIX) for record in records]
             versions = {item.key: item.version for item in (await self._store.get(keys))[0]}
             for record, key in zip(records, keys, strict=True):
                 after = record.key
@@ -293,7 +296,9 @@ class NamedBlobs:
 def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
     """Return the candidate nodes for a blob, voters first, and the desired number of replicas."""
     candidates = sorted(order(cid, peers), key=lambda peer: peer not in voters)
-    wanted = max(len(voters), LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else VOTERS)
+    wanted = max(
+        len(voters), LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else DEFAULT_VOTER_COUNT
+    )
     return candidates, min(wanted, len(candidates))
 
 
@@ -302,4 +307,4 @@ async def _is_session(store: BlobStore, cid: BlobCid) -> bool:
 
 
 def _reference_holds(store: BlobStore) -> set[tuple[BlobCid, Hold]]:
-    return {(cid, hold) for cid, holds in store.held() for hold in holds if hold.kind == "named"}
+    return {(cid, hold) for cid, holds in store.all_holds() for hold in holds if hold.kind == "named"}

@@ -7,7 +7,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, RemoteError, WetwareError
-from wetware.kv.core.group import ETCD, LOST_AFTER_SECONDS, Copy, next_change, where
+from wetware.kv.core.group import ETCD, LOST_AFTER_SECONDS, ReplicaState, choose_route, next_change
 from wetware.kv.etcd import EtcdEngine
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ class Operations:
 
     async def _query(self, peer: str) -> tuple[dict[str, Any], Any]:
         """Return a node's row in the status report, and its Raft status if it has a replica."""
-        copy, raft, report = self._neighbours.copies().get(peer), None, None
+        copy, raft, report = self._neighbours.replicas().get(peer), None, None
         row = {"peer": peer, "name": self._neighbours.name(peer), "role": "spare", "reachable": False}
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(REPORT_TIMEOUT_SECONDS):
@@ -57,7 +57,7 @@ class Operations:
                 row["reachable"] = True
                 if copy is not None and copy.store:
                     row["member"] = copy.member
-                    raft = (await (await self._neighbours.holder(peer).raft()).status()).status
+                    raft = (await (await self._neighbours.replica_connector(peer).raft()).status()).status
                 report = await member.report()  # last: earlier versions do not have it
         if report is not None:
             row |= {"revision": report.revision, "keys": report.keys, "bytes": report.bytes}
@@ -66,17 +66,17 @@ class Operations:
 
     async def status(self) -> dict[str, Any]:
         """Return the result of `Store.status`. It needs no quorum, and creates no store."""
-        neighbours, copy = self._neighbours, self._store.copy
+        neighbours, copy = self._neighbours, self._store.replica_state
         if copy is not None and copy.store == ETCD:
             return await self._etcd_status()
-        copies, problems = neighbours.copies(), list[str]()
+        copies, problems = neighbours.replicas(), list[str]()
         if copies:
             try:
-                where(neighbours.me, copies)
+                choose_route(neighbours.me, copies)
             except WetwareError as error:
                 problems.append(str(error))
         # Nodes without a replica are listed only if they have a problem.
-        everyone = await asyncio.gather(*map(self._query, sorted({*copies, *neighbours.granted()})))
+        everyone = await asyncio.gather(*map(self._query, sorted({*copies, *neighbours.admitted_peers()})))
         answers = [(row, raft) for row, raft in everyone if row["peer"] in copies or row.get("problems")]
         rows = [row for row, _ in answers]
         ignored = sorted(neighbours.ignored())
@@ -105,7 +105,7 @@ class Operations:
         for member, role in roles.items():
             lineage = None if guard is None else guard.history.get(member)
             names = {} if lineage is None else {"peer": lineage.peer, "name": lineage.name}
-            if copies.get(names.get("peer", ""), Copy()).store != ETCD:  # else it is listed already
+            if copies.get(names.get("peer", ""), ReplicaState()).store != ETCD:  # else it is listed already
                 rows.append({**names, "member": member, "role": role, "reachable": False})
         return {"store": copies[first["peer"]].store, "nodes": rows, "problems": problems}
 
@@ -129,7 +129,7 @@ class Operations:
         return {"store": ETCD, "nodes": rows, "problems": problems}
 
     def _refuse_etcd(self, command: str) -> None:
-        if (self._store.copy or Copy()).store == ETCD:
+        if (self._store.replica_state or ReplicaState()).store == ETCD:
             raise LocalError(f"the store is in etcd, which manages its own members: see `{command} --help`")
 
     async def recover(self) -> str:
@@ -143,14 +143,14 @@ class Operations:
         # Until the other survivors have dropped the old store, calls would fail with `TwoStoresError`.
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(SWITCH_TIMEOUT_SECONDS):
-                while {c.store for c in self._neighbours.copies().values()} - {""} != {store}:  # noqa: ASYNC110
+                while {c.store for c in self._neighbours.replicas().values()} - {""} != {store}:  # noqa: ASYNC110
                     await asyncio.sleep(0.1)
         return store
 
     async def _recover_newest(self) -> str:
         neighbours, own, me = self._neighbours, self._store.own, self._neighbours.me
-        store = (own.state or Copy()).store
-        replicas = {p: c for p, c in neighbours.copies().items() if c.store and store in ("", c.store)}
+        store = (own.state or ReplicaState()).store
+        replicas = {p: c for p, c in neighbours.replicas().items() if c.store and store in ("", c.store)}
         status = None if own.engine is None else own.engine.node.status()
         if status is not None and [*status.voters, *status.learners] == [status.id]:
             return await own.recover()  # the only member has every write
@@ -170,7 +170,9 @@ class Operations:
     async def _has_quorum(self, peer: str) -> bool:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(QUORUM_TIMEOUT_SECONDS):
-                await (await self._neighbours.holder(peer).raft()).get(key=b"")  # a linearizable read
+                await (await self._neighbours.replica_connector(peer).raft()).get(
+                    key=b""
+                )  # a linearizable read
                 return True
         return False
 
@@ -191,12 +193,12 @@ class Operations:
             )
         await (await self._neighbours.member(reachable[0]["peer"])).remove(member=member)
 
-    async def not_ready(self) -> str:
+    async def not_ready_reason(self) -> str:
         """Return why this node is not ready, or "" once its replica has caught up.
 
         While a node is not ready, stopping another node could cost the store its quorum.
         """
-        copy, own = self._store.copy, self._store.own
+        copy, own = self._store.replica_state, self._store.own
         if failure := own.failure:
             self._ready_member_id = None
             return failure
@@ -215,14 +217,14 @@ class Operations:
             return "this node's replica of the store has not caught up"
         except WetwareError as error:
             return str(error)
-        if own.votes:
+        if own.is_voter:
             # A replica that has failed is reopened periodically, and meanwhile others serve the read.
             if own.engine is None or own.engine.keyspace.revision < revision:
                 return "this node's replica of the store has not caught up"
-            if not await self._store.blobs.caught_up():
+            if not await self._store.blobs.wait_caught_up():
                 return "this node is fetching the blobs that the store references"
         else:
-            copies = self._neighbours.copies()
+            copies = self._neighbours.replicas()
             voters = [row["member"] for row in rows if row["role"] in ("leader", "voter")]
             learners = [row["member"] for row in rows if row["role"] == "learner"]
             lost = {

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from wetware.errors import BrokenError, ClosedError
 from wetware.kv.client import event_of, item_of
-from wetware.kv.core.entries import commit_entry, end_entry, grant_entry, outcome_of
+from wetware.kv.core.entries import commit_entry, grant_entry, outcome_of, revoke_leases_entry
 from wetware.kv.core.transaction import CompactedError
 from wetware.raft.node import RaftClient
 
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from wetware.schema.raft_capnp import Raft
     from wetware.schema.store_capnp import Store as StoreCapability
 
-__all__ = ["Holder", "RemoteEngine"]
+__all__ = ["RemoteEngine", "ReplicaConnector"]
 
 T = TypeVar("T")
 
 
-class Holder(NamedTuple):
+class ReplicaConnector(NamedTuple):
     """A node with a replica: functions that return its Raft capability and its store handle."""
 
     raft: Callable[[], Awaitable[Raft]]
@@ -42,7 +42,7 @@ class RemoteEngine:
         holders: the nodes that have a replica, in order of preference.
     """
 
-    def __init__(self, holders: Sequence[Holder]) -> None:
+    def __init__(self, holders: Sequence[ReplicaConnector]) -> None:
         self._client = RaftClient([holder.raft for holder in holders])
         self._holders = list(holders)
         self._store: StoreCapability | None = None
@@ -102,4 +102,4 @@ class RemoteEngine:
 
     async def end(self, leases: Iterable[int]) -> None:
         """See `Engine.end`."""
-        await self._put(end_entry(leases))
+        await self._put(revoke_leases_entry(leases))

@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError, WetwareError
-from wetware.kv.copy_directory import new_token
-from wetware.kv.core.history import Lineage, decode, encode, forks, merged
+from wetware.kv.core.history import Lineage, decode, diverged_members, encode, merge_histories
+from wetware.kv.replica_directory import new_token
 
 if TYPE_CHECKING:
-    from wetware.kv.copy_directory import CopyDirectory, Identity
     from wetware.kv.core.history import History
     from wetware.kv.embedded import EmbeddedEngine
+    from wetware.kv.replica_directory import Identity, ReplicaDirectory
     from wetware.kv.store_neighbours import StoreNeighbours
     from wetware.schema.raft_capnp import Raft
 
@@ -72,7 +72,7 @@ class ReplicaGuard:
         self,
         identity: Identity,
         engine: EmbeddedEngine,
-        directory: CopyDirectory,
+        directory: ReplicaDirectory,
         neighbours: StoreNeighbours,
     ) -> None:
         self._identity, self._engine = identity, engine
@@ -99,14 +99,14 @@ class ReplicaGuard:
         """Merge the history of another replica; return False if it conflicts with this one."""
         theirs = decode(data)
         async with self._history_lock:
-            if forked := forks(self.history, theirs) | ({member} & {self._identity.member}):
+            if forked := diverged_members(self.history, theirs) | ({member} & {self._identity.member}):
                 if peer not in self.conflicts:
                     log.warning("%s", self.describe(peer))
                 self.conflicts[peer] = forked
                 return False
             self.conflicts.pop(peer, None)
             known = self.history.get(member, Lineage()).peer or peer
-            if known != peer and self._neighbours.has(known, self._identity.store, member):
+            if known != peer and self._neighbours.is_store_member(known, self._identity.store, member):
                 return False  # a clone: recording its start would make the original look like an old copy
             # `member` may come from a stale heartbeat, so a clone can also respond under another member id.
             cloned = {each for each, lineage in theirs.items() if self._is_clone(each, lineage)}
@@ -114,7 +114,9 @@ class ReplicaGuard:
                 return False
             theirs = {each: theirs[each] for each in theirs.keys() - (cloned - {self._identity.member})}
             status = self._engine.node.status()
-            history = merged(self.history, theirs, {status.id, member, *status.voters, *status.learners})
+            history = merge_histories(
+                self.history, theirs, {status.id, member, *status.voters, *status.learners}
+            )
             if history != self.history:
                 await self._save(history)
             return True
@@ -124,7 +126,7 @@ class ReplicaGuard:
         known = self.history.get(member)
         if known is None or known.peer == lineage.peer or not lineage.extends(known):
             return False
-        return self._neighbours.has(known.peer, self._identity.store, member)
+        return self._neighbours.is_store_member(known.peer, self._identity.store, member)
 
     def describe(self, peer: str) -> str:
         """Explain a conflict to the operator."""
@@ -146,7 +148,7 @@ class ReplicaGuard:
     async def link(self, member: int) -> Raft | None:
         """Connect to another member for Raft. Raises `BrokenError` if the histories conflict."""
         store, neighbours = self._identity.store, self._neighbours
-        peers = [peer for peer, copy in neighbours.copies().items() if copy[:2] == (store, member)]
+        peers = [peer for peer, copy in neighbours.replicas().items() if copy[:2] == (store, member)]
         if not peers:
             return None
         known = self.history.get(member, Lineage()).peer
@@ -165,7 +167,7 @@ class ReplicaGuard:
         """Return the Raft group's state at a node, or None if that node cannot confirm a quorum."""
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
-                raft = await self._neighbours.holder(peer).raft()
+                raft = await self._neighbours.replica_connector(peer).raft()
                 await raft.get(key=b"")
                 now = (await raft.status()).status
                 return Quorum(
@@ -188,7 +190,7 @@ class ReplicaGuard:
     async def check(self) -> Verdict | None:
         """Exchange histories with the other replicas, and decide whether this one must be set aside."""
         node, neighbours, now = self._engine.node, self._neighbours, asyncio.get_running_loop().time()
-        copies = neighbours.copies().items()
+        copies = neighbours.replicas().items()
         others = {p: c.member for p, c in copies if c.store == self._identity.store and p != neighbours.me}
         last = node.status().last_index
         at, index = self._checkpoint
@@ -207,8 +209,8 @@ class ReplicaGuard:
             return Verdict("it is an old copy: it lacks entries that it had acknowledged")
         if node.member.removed:
             return Verdict("")
-        # A learner never times out on its leader, so `is_led` does not show that it was removed.
-        if not others or (self._engine.is_led and not self.conflicts and node.id in node.status().voters):
+        # A learner never times out on its leader, so `has_leader` does not show that it was removed.
+        if not others or (self._engine.has_leader and not self.conflicts and node.id in node.status().voters):
             self._no_quorum_since = None
             return None
         return await self._decide_verdict(others, now)

@@ -26,8 +26,8 @@ from wetware.base.quota import AccountQuotas, Quota
 from wetware.capnp.hooks import LATER
 from wetware.cluster.core.policy import tenant_prefix
 from wetware.errors import BrokenError, LimitError, LocalError, OutcomeUnknownError, RemoteError, WetwareError
-from wetware.kv.core.transaction import PAGE, CompactedError, Lease
-from wetware.kv.embedded import committed
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS, CompactedError, Lease
+from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
 from wetware.kv.usage import Usage
 from wetware.schema.store_capnp import Lease_Server, Store_Server
@@ -52,9 +52,9 @@ K = TypeVar("K")
 
 STORE: Final = "store"
 """The store's name in sessions and policies. `store:PREFIX` and `store:read:PREFIX` grant a part of it."""
-RESERVED: Final = "\0"
+RESERVED_PREFIX: Final = "\0"
 """The key prefix of internal records."""
-_INTERNAL_PREFIXES: Final = (RESERVED, ".ww/")
+_INTERNAL_PREFIXES: Final = (RESERVED_PREFIX, ".ww/")
 """The prefixes of all keys that only wetware itself reads and writes."""
 _RESERVED_KEY_MESSAGE: Final = (
     "keys that start with .ww/ or a zero byte are reserved for wetware's own records"
@@ -67,16 +67,17 @@ MAX_LEASE_SECONDS: Final = 86_400.0
 _QUORUM_CHECK_SECONDS: Final = 0.5
 """How long a write waits before the node checks whether the store still has a quorum."""
 
-_LEASES: Final = "leases of the store"
-_WATCHES: Final = "watches of the store"
-_NODE_LIMITS: Final = {_LEASES: 16_384, _WATCHES: 16_384}
-_ACCOUNT_LIMITS: Final = {_LEASES: 4096, _WATCHES: 1024}
+_LEASE_QUOTA: Final = "leases of the store"
+_WATCH_QUOTA: Final = "watches of the store"
+_NODE_LIMITS: Final = {_LEASE_QUOTA: 16_384, _WATCH_QUOTA: 16_384}
+_ACCOUNT_LIMITS: Final = {_LEASE_QUOTA: 4096, _WATCH_QUOTA: 1024}
 
 
-class _Holder:
+class _AccountState:
     """An account that holds handles: its quota, its leases, and the reason if it was revoked.
 
-    `limits` has the maximum bytes of its keys, by key prefix. For `admit`, see `StoreService.own`.
+    `limits` has the maximum bytes of its keys, by key prefix. For `admit`, see
+    `StoreService.internal_handle`.
     """
 
     __slots__ = ("__weakref__", "account", "admit", "leases", "limits", "quota", "revoked")
@@ -114,7 +115,7 @@ class StoreService(Generic[K]):
         self.local_engine: Callable[[], EmbeddedEngine | None] = lambda: None
         self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
-        self._holders: weakref.WeakSet[_Holder] = weakref.WeakSet()
+        self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._lease_end_tasks: set[asyncio.Task[None]] = set()
         self._usages: dict[str, Usage] = {}
         self._waiting: list[Token] = []
@@ -136,12 +137,12 @@ class StoreService(Generic[K]):
             account: the account; None for the node itself.
             limits: the maximum bytes of its keys, by key prefix.
         """
-        quota = self._quotas.node if account is None else self._quotas.of(account)
-        holder = _Holder(account, quota, limits or {})
+        quota = self._quotas.node if account is None else self._quotas.for_account(account)
+        holder = _AccountState(account, quota, limits or {})
         self._holders.add(holder)
         return StoreHandle(self, holder)
 
-    def whole(self) -> StoreHandle:
+    def peer_handle(self) -> StoreHandle:
         """Return a handle for another node, which also reaches internal records."""
         return StoreHandle(self, self.handle().holder, whole=True)
 
@@ -150,10 +151,10 @@ class StoreService(Generic[K]):
         name = str(account)
         if name not in self._usages:
             on_idle = partial(self._usages.pop, name, None)
-            self._usages[name] = Usage(self.engine, name, f"{RESERVED}held/{name}/", on_idle)
+            self._usages[name] = Usage(self.engine, name, f"{RESERVED_PREFIX}held/{name}/", on_idle)
         return self._usages[name]
 
-    def granted(self, account: K, grant: Grant) -> StoreHandle | None:
+    def handle_for_grant(self, account: K, grant: Grant) -> StoreHandle | None:
         """Return the store handle for an account's grant, or None if the grant excludes the store."""
         if STORE in grant:
             return self.handle(account, grant.limits.store)
@@ -169,14 +170,16 @@ class StoreService(Generic[K]):
         rules = [_parse_rule(part) for part in parts]
         return StoreHandle(self, self.handle(account, grant.limits.store).holder, rules=tuple(rules))
 
-    def own(self, prefix: str, account: K | None = None, admit: Admit | None = None) -> StoreHandle:
+    def internal_handle(
+        self, prefix: str, account: K | None = None, admit: Admit | None = None
+    ) -> StoreHandle:
         """Return a handle for the internal records below a prefix, which ordinary handles cannot reach.
 
         `admit` is called with the puts and deletes of each transaction, and rejects it by raising.
         """
         holder = self.handle(account).holder
         holder.admit = admit
-        return StoreHandle(self, holder, RESERVED + prefix, whole=True)
+        return StoreHandle(self, holder, RESERVED_PREFIX + prefix, whole=True)
 
     def revoke(self, account: K, why: str) -> None:
         """End an account's leases, and reject all further calls of its handles."""
@@ -226,7 +229,7 @@ class StoreService(Generic[K]):
         finally:
             self._checking = None
 
-    def end_soon(self, lease: int) -> None:
+    def revoke_lease_in_background(self, lease: int) -> None:
         """End a lease in the background, after its holder has released it or disconnected."""
         task = asyncio.get_running_loop().create_task(self._end(lease), name=f"end of lease {lease}")
         self._lease_end_tasks.add(task)
@@ -270,7 +273,7 @@ class StoreHandle(Store_Server):
     def __init__(
         self,
         service: StoreService[Any],
-        holder: _Holder,
+        holder: _AccountState,
         prefix: str = "",
         rules: tuple[_Rule, ...] = (_Rule(),),
         *,
@@ -327,7 +330,9 @@ class StoreHandle(Store_Server):
         after, prefix = self._prefix + after if after else "", self._prefix + prefix
         engine = self._engine([prefix])
         while True:
-            found, more, revision = await engine.page(prefix, after, min(limit or PAGE, PAGE))
+            found, more, revision = await engine.page(
+                prefix, after, min(limit or MAX_PAGE_ITEMS, MAX_PAGE_ITEMS)
+            )
             items = [item for item in found if self._is_visible(item.key)]
             if items or not more:
                 return {"items": self._item_fields(items), "more": more, "revision": revision}
@@ -337,13 +342,13 @@ class StoreHandle(Store_Server):
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix
         engine, quota = self._engine([prefix]), self.holder.quota
-        quota.take(_WATCHES)
+        quota.acquire(_WATCH_QUOTA)
         try:
             events, revision = await engine.events(prefix, since)
         except CompactedError:
             return {"compacted": True}
         finally:
-            quota.add(_WATCHES, -1)
+            quota.add(_WATCH_QUOTA, -1)
         self._engine([prefix])  # the account may have been revoked meanwhile
         fields = [self._event(event) for event in events if self._is_visible(event.key)]
         return {"events": fields, "revision": revision}
@@ -364,7 +369,7 @@ class StoreHandle(Store_Server):
             self._engine(wanted.expected)
         engine = self._engine((*wanted.puts, *wanted.deletes), write=True)
         if (admit := self.holder.admit) is not None:
-            start = len(RESERVED)
+            start = len(RESERVED_PREFIX)
             admit(
                 {key[start:]: value for key, value in wanted.puts.items()},
                 (k[start:] for k in wanted.deletes),
@@ -386,7 +391,7 @@ class StoreHandle(Store_Server):
         return LATER
 
     def _render(self, answer: Answer) -> dict[str, object]:
-        return self._outcome(committed(answer))
+        return self._outcome(decode_commit_result(answer))
 
     def _outcome(self, outcome: Committed) -> dict[str, object]:
         fields: dict[str, object] = {"done": outcome.done, "revision": outcome.revision}
@@ -400,11 +405,11 @@ class StoreHandle(Store_Server):
                 limit="seconds of a lease",
             )
         engine, holder = self._engine(()), self.holder
-        holder.quota.take(_LEASES)
+        holder.quota.acquire(_LEASE_QUOTA)
         try:
             number = await engine.grant(Lease(seconds, self._service.home))
         except BaseException:
-            holder.quota.add(_LEASES, -1)
+            holder.quota.add(_LEASE_QUOTA, -1)
             raise
         lease = _LeaseHandle(self._service, holder, number)
         if holder.revoked:
@@ -444,7 +449,7 @@ class _LeaseHandle(Lease_Server):
 
     __slots__ = ("_ended", "_holder", "_number", "_service")
 
-    def __init__(self, service: StoreService[Any], holder: _Holder, number: int) -> None:
+    def __init__(self, service: StoreService[Any], holder: _AccountState, number: int) -> None:
         self._service = service
         self._holder = holder
         self._number = number
@@ -462,10 +467,10 @@ class _LeaseHandle(Lease_Server):
 
     def _forget(self) -> None:
         self._ended = True
-        self._holder.quota.add(_LEASES, -1)
+        self._holder.quota.add(_LEASE_QUOTA, -1)
 
     def released(self) -> None:
         """End the lease, because its capability was released (invariant 2)."""
         if not self._ended:
             self._forget()
-            self._service.end_soon(self._number)
+            self._service.revoke_lease_in_background(self._number)

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, WetwareError
-from wetware.kv.core.group import Copy
-from wetware.kv.remote import Holder
+from wetware.kv.core.group import ReplicaState
+from wetware.kv.remote import ReplicaConnector
 from wetware.schema.store_capnp import Member
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class StoreNeighbours:
         records: Callable[[], Iterable[Record]],
         start: int,
         ns: str,
-        own: Callable[[], Copy | None],
+        own: Callable[[], ReplicaState | None],
         member: Callable[[], Member_Server],
         announce: Callable[[], None],
         admits: Callable[[PeerId], bool],
@@ -79,7 +79,7 @@ class StoreNeighbours:
         self._joined = self._changed = asyncio.get_running_loop().time()
         self._known_peers: frozenset[str] = frozenset()
         self._reached_peers: set[str] = set()
-        self._reported_states: dict[str, tuple[Copy, float]] = {}
+        self._reported_states: dict[str, tuple[ReplicaState, float]] = {}
         """Replica states from direct responses, with their time. They override heartbeats, which lag."""
 
     def _records(self) -> list[Record]:
@@ -91,15 +91,18 @@ class StoreNeighbours:
 
     def _is_inherited(self, record: Record) -> bool:
         expected = self.inherited.get(record.beat.peer.text)
-        return expected is not None and (Copy.of(record.beat.meta) or Copy())[:2] == expected
+        return (
+            expected is not None
+            and (ReplicaState.from_meta(record.beat.meta) or ReplicaState())[:2] == expected
+        )
 
-    def granted(self) -> set[str]:
+    def admitted_peers(self) -> set[str]:
         """Return the peer ids of this node and of all live nodes that have the `peering` grant."""
         return {each.beat.peer.text for each in self._all_records() if self._is_granted(each)}
 
-    def claims(self, store: str) -> dict[str, int]:
+    def claimed_member_ids(self, store: str) -> dict[str, int]:
         """Return the member id that each live node claims in a store, whether or not it is admitted."""
-        copies = {each.beat.peer.text: Copy.of(each.beat.meta) for each in self._all_records()}
+        copies = {each.beat.peer.text: ReplicaState.from_meta(each.beat.meta) for each in self._all_records()}
         return {peer: copy.member for peer, copy in copies.items() if copy and copy.store == store}
 
     @property
@@ -109,7 +112,11 @@ class StoreNeighbours:
 
     def ignored(self) -> set[str]:
         """Return the nodes that offer a replica but are not admitted."""
-        offers = {each.beat.peer.text for each in self._all_records() if Copy.of(each.beat.meta) is not None}
+        offers = {
+            each.beat.peer.text
+            for each in self._all_records()
+            if ReplicaState.from_meta(each.beat.meta) is not None
+        }
         return offers - {each.beat.peer.text for each in self._records()}
 
     def policy_problems(self) -> list[str]:
@@ -148,9 +155,11 @@ class StoreNeighbours:
             self._known_peers, self._changed = known, now
         return now - self._changed >= SETTLE_SECONDS or now - self._joined >= DISCOVERY_TIMEOUT_SECONDS
 
-    def copies(self) -> Mapping[str, Copy]:
+    def replicas(self) -> Mapping[str, ReplicaState]:
         """See `leader.Neighbours`."""
-        reported = {record.beat.peer.text: Copy.of(record.beat.meta) for record in self._records()}
+        reported = {
+            record.beat.peer.text: ReplicaState.from_meta(record.beat.meta) for record in self._records()
+        }
         found = {peer: copy for peer, copy in reported.items() if copy is not None}
         now = asyncio.get_running_loop().time()
         for peer, (copy, at) in list(self._reported_states.items()):
@@ -162,7 +171,7 @@ class StoreNeighbours:
         found.pop(self.me, None)
         return found if mine is None else found | {self.me: mine}
 
-    def heard(self, peer: str, copy: Copy) -> None:
+    def record_replica(self, peer: str, copy: ReplicaState) -> None:
         """See `leader.Neighbours`."""
         self._reported_states[peer] = copy, asyncio.get_running_loop().time()
 
@@ -192,30 +201,32 @@ class StoreNeighbours:
         """See `leader.Neighbours`."""
         return peer in self._reached_peers
 
-    async def have_store(self) -> bool:
+    async def any_has_store(self) -> bool:
         """Return whether any other node has a store. This queries the nodes, because heartbeats can lag."""
 
-        async def has(peer: str) -> bool:
+        async def is_store_member(peer: str) -> bool:
             with contextlib.suppress(WetwareError, TimeoutError):
                 async with asyncio.timeout(SETTLE_SECONDS):
-                    copy, _ = await self.copy(peer)
+                    copy, _ = await self.query_replica(peer)
                     if copy.store:
-                        self.heard(peer, copy)
+                        self.record_replica(peer, copy)
                         return True
             return False
 
-        return any(await asyncio.gather(*(has(peer) for peer in self.copies() if peer != self.me)))
+        return any(
+            await asyncio.gather(*(is_store_member(peer) for peer in self.replicas() if peer != self.me))
+        )
 
-    async def found(self, peer: str) -> None:
+    async def create_store_at(self, peer: str) -> None:
         """Make another node create the store."""
         member = await self.member(peer)
         await (await member.store()).store.get(keys=())
-        self.heard(peer, (await self.copy(peer))[0])
+        self.record_replica(peer, (await self.query_replica(peer))[0])
 
-    async def copy(self, peer: str) -> tuple[Copy, tuple[str, ...]]:
+    async def query_replica(self, peer: str) -> tuple[ReplicaState, tuple[str, ...]]:
         """Query a node for its replica state and for the ids of the stores that it has replaced."""
         state = await (await self.member(peer)).copy()
-        return Copy(state.store, state.member, state.empty), tuple(state.replaced)
+        return ReplicaState(state.store, state.member, state.empty), tuple(state.replaced)
 
     def name(self, peer: str) -> str:
         """Return a node's `name` metadata; empty if it has none."""
@@ -223,16 +234,16 @@ class StoreNeighbours:
         meta = (entry for each in records for entry in each.beat.meta)
         return next((entry.removeprefix("name=") for entry in meta if entry.startswith("name=")), "")
 
-    def has(self, peer: str, store: str, member: int) -> bool:
+    def is_store_member(self, peer: str, store: str, member: int) -> bool:
         """Return whether a living node claims to be a member of a store."""
-        return self.copies().get(peer, Copy())[:2] == (store, member)
+        return self.replicas().get(peer, ReplicaState())[:2] == (store, member)
 
-    def holder(self, peer: str) -> Holder:
+    def replica_connector(self, peer: str) -> ReplicaConnector:
         """Return the functions that connect to a node's replica, for a `RemoteEngine`."""
 
         async def raft() -> Raft:
             member = await self.member(peer)
-            copy = self.copies().get(peer)
+            copy = self.replicas().get(peer)
             if copy is None:
                 raise BrokenError(f"{peer} has left the cluster")
             return (await member.raft(store=copy.store, member=0)).raft
@@ -240,4 +251,4 @@ class StoreNeighbours:
         async def store() -> StoreCapability:
             return (await (await self.member(peer)).store()).store
 
-        return Holder(raft, store)
+        return ReplicaConnector(raft, store)

@@ -16,7 +16,7 @@ from wetware.errors import LocalError
 from wetware.kv.core.transaction import Transaction
 
 if TYPE_CHECKING:
-    from wetware.capnp.wire.list_at import Found
+    from wetware.capnp.wire.list_at import ListLocation
     from wetware.capnp.wire.segments import Segment
 
 __all__ = ["read_transaction"]
@@ -84,7 +84,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
     return tuple.__new__(Transaction, (expected, puts, tuple(deletes), lease)), blobs
 
 
-def _list(message: Any, offset: int) -> Found | None:
+def _list(message: Any, offset: int) -> ListLocation | None:
     p: int = message._p + offset  # noqa: SLF001
     return list_at(message._m, message._s, p, message._d) if p < message._e else None  # noqa: SLF001
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from wetware.base.records import record
-from wetware.leashes.approvals.question import CUT, call_text
+from wetware.leashes.approvals.question import ELLIPSIS, call_text
 
 __all__ = ["LeashedCall", "sanitize", "sanitize_positional"]
 
@@ -69,7 +69,7 @@ def _result_text(result: object) -> str:
     """Format a result. An HTTP response shows its status and body."""
     if isinstance(result, Mapping) and isinstance(response := result.get("response"), Mapping):
         return f"{response.get('status')} {response.get('error') or response.get('body', b'')!r}"
-    return CUT if result == CUT else repr(result)
+    return ELLIPSIS if result == ELLIPSIS else repr(result)
 
 
 def sanitize_positional(
@@ -77,7 +77,7 @@ def sanitize_positional(
 ) -> tuple[object, ...]:
     """Redact and truncate positional arguments, using the function's parameter names to recognize secrets."""
     if not isinstance(arguments, list | tuple):  # a guest can send any value
-        return (CUT,)
+        return (ELLIPSIS,)
     names: list[str] = []
     if function is not None:
         with contextlib.suppress(ValueError, TypeError):  # some built-in functions have no signature
@@ -92,7 +92,7 @@ def sanitize_positional(
         sanitize(value, name, 1, max_length)
         for value, name in zip(arguments[:MAX_ITEMS], names, strict=False)
     )
-    return shown if len(arguments) <= MAX_ITEMS else (*shown, CUT)
+    return shown if len(arguments) <= MAX_ITEMS else (*shown, ELLIPSIS)
 
 
 def sanitize(value: object, name: str = "", depth: int = 0, max_length: int = MAX_TEXT_LENGTH) -> object:
@@ -101,20 +101,20 @@ def sanitize(value: object, name: str = "", depth: int = 0, max_length: int = MA
     Text and bytes are truncated to `max_length`.
     """
     if name and _SECRET_NAME.search(name):
-        return CUT
+        return ELLIPSIS
     if isinstance(value, str | bytes) and len(value) > max_length:
         unit = "bytes" if isinstance(value, bytes) else "characters"
-        return f"{value[:max_length]!r}{CUT} ({len(value)} {unit})"
+        return f"{value[:max_length]!r}{ELLIPSIS} ({len(value)} {unit})"
     if not isinstance(value, Mapping | list | tuple):
         return value if isinstance(value, _SCALAR_TYPES) else f"<{type(value).__name__}>"
     if depth >= MAX_DEPTH:
-        return CUT
+        return ELLIPSIS
     if not isinstance(value, Mapping):
         listed = [sanitize(item, "", depth + 1, max_length) for item in value[:MAX_ITEMS]]
-        return listed if len(value) <= MAX_ITEMS else [*listed, CUT]
+        return listed if len(value) <= MAX_ITEMS else [*listed, ELLIPSIS]
     header = str(value.get("key", ""))  # an HTTP header is a mapping of `key` and `value`
     found = {
         key: sanitize(item, header if key in {"value", "raw"} else str(key), depth + 1, max_length)
         for key, item in list(value.items())[:MAX_ITEMS]
     }
-    return found if len(value) <= MAX_ITEMS else {**found, CUT: CUT}
+    return found if len(value) <= MAX_ITEMS else {**found, ELLIPSIS: ELLIPSIS}

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Grant, Policy
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.extension import ClusterContext
-    from wetware.leashes.approvals.cluster_questions import ClusterQuestions
-    from wetware.leashes.approvals.question import Source
+    from wetware.leashes.approvals.cluster_questions import ClusterApprovals
+    from wetware.leashes.approvals.question import ApprovalSource
     from wetware.leashes.grants import LeashedGrants
 
 __all__ = ["LeashExtension"]
@@ -34,36 +34,36 @@ class LeashExtension(Extension):
     grants = frozenset({_QUESTIONS})
     _policy: Policy
     _leashes: LeashedGrants
-    _questions: ClusterQuestions
+    _questions: ClusterApprovals
 
-    def __init__(self, stored_requests: Callable[[PeerId], Source]) -> None:
+    def __init__(self, stored_requests: Callable[[PeerId], ApprovalSource]) -> None:
         self._stored_requests = stored_requests
 
     async def open(self, cluster: ClusterContext) -> None:
-        from wetware.leashes.approvals.cluster_questions import ClusterQuestions
+        from wetware.leashes.approvals.cluster_questions import ClusterApprovals
         from wetware.leashes.grants import LeashedGrants
 
         self._policy = cluster.policy
         self._leashes = LeashedGrants()
-        self._questions = ClusterQuestions(cluster.policy, cluster.peers, self._stored_requests)
+        self._questions = ClusterApprovals(cluster.policy, cluster.peers, self._stored_requests)
 
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         # A program can request an introduced session, and must not be able to approve its own calls.
         if introduced or _QUESTIONS not in grant:
             return {}
-        return {_QUESTIONS: self._questions.everywhere(account)}
+        return {_QUESTIONS: self._questions.cluster_source(account)}
 
     def restrict(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
-        return self._leashes.held(account, grant, name, capability)
+        return self._leashes.apply_leash(account, grant, name, capability)
 
     def peer_capability(self, method: str, account: PeerId) -> Server | None:
-        return self._questions.here(account) if method == _QUESTIONS else None
+        return self._questions.local_source(account) if method == _QUESTIONS else None
 
     async def metrics(self) -> Sequence[Metric]:
         from wetware.base.metrics import Metric
-        from wetware.leashes.approvals.local import questions_here
+        from wetware.leashes.approvals.local import local_approval_requests
 
-        now, asked = time.time(), [request.since for request in await questions_here().list()]
+        now, asked = time.time(), [request.since for request in await local_approval_requests().list()]
         return [
             Metric("leash_approvals_open", "Calls on this node that wait for approval.", len(asked)),
             Metric(

@@ -61,7 +61,7 @@ class LeashedGrants:
         """Drop the rules and counts of an account, whose grant has changed."""
         self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}
 
-    def held(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:
+    def apply_leash(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:
         """Wrap a capability for an account's session in a leash, if the policy defines one.
 
         Raises `LimitError` if the node has too many call counters.

@@ -34,10 +34,10 @@ from wetware.capnp.rpc.membrane import Membrane
 from wetware.capnp.runtime import outcome
 from wetware.capnp.values import to_dict
 from wetware.errors import LimitError, LocalError, WetwareError
-from wetware.leashes.approvals.local import program_name, questions_here, show
+from wetware.leashes.approvals.local import local_approval_requests, program_name, register_leash
 from wetware.leashes.calls import LeashedCall, sanitize, sanitize_positional
 from wetware.leashes.rules import NeedsApproval, Rules
-from wetware.leashes.shown import VisibleLeash
+from wetware.leashes.visible_leashes import VisibleLeash
 from wetware.schema.host_object_capnp import HostObject
 from wetware.schema.http_capnp import Requester
 from wetware.spawn.host_objects import MAX_ARGUMENTS, as_capability, methods_of
@@ -156,7 +156,9 @@ class Leash:
         )
         self._in_flight: dict[Crossing, LeashedCall] = {}
         self._membrane = Membrane(
-            self._check, done=None if record is None else self._on_call_finished, patient=rules.asks
+            self._check,
+            done=None if record is None else self._on_call_finished,
+            patient=rules.may_need_approval,
         )
         self._until: float | None = None
         if until is not None:
@@ -183,7 +185,7 @@ class Leash:
                     self.revoke,
                     lambda: self._membrane.revoked is not None,
                 )
-                show(self.shown)
+                register_leash(self.shown)
         return self._client
 
     def _as_client(self) -> Client:
@@ -201,7 +203,7 @@ class Leash:
 
     def _revoke_on_loop(self, reason: str) -> None:
         self._membrane.revoke(reason)
-        questions_here().drop(self)
+        local_approval_requests().drop(self)
 
     # --- calls
     def _check(self, crossing: Crossing) -> Content | Awaitable[Content | None] | None:
@@ -248,7 +250,7 @@ class Leash:
         who = ask.who if isinstance(ask.who, str) else "the approval callback"
         try:
             if isinstance(ask.who, str):
-                answer = await questions_here().ask(
+                answer = await local_approval_requests().ask(
                     ask.who,
                     name or self._name,
                     sanitize_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
@@ -268,7 +270,7 @@ class Leash:
             return self._forward_or_respond(crossing, info, decoded, str(error))
         except asyncio.CancelledError:
             if self._membrane.revoked is not None:  # the answers are no longer needed
-                questions_here().drop(self)
+                local_approval_requests().drop(self)
             raise
         if answer is True:
             return self._forward_or_respond(crossing, info, decoded, "")

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import TYPE_CHECKING, TypeAlias
 
-from wetware.base.allowance import Allowance
+from wetware.base.allowance import UsageLimiter
 from wetware.base.records import record
 from wetware.errors import LimitError, LocalError
 
@@ -58,7 +58,7 @@ class Rules:
     ) -> None:
         self._allowed_methods = None if only is None else frozenset(only)
         self._has_call_limit = max_calls is not None
-        self._allowance = Allowance(max_calls, "calls")
+        self._allowance = UsageLimiter(max_calls, "calls")
         self._approvers: dict[str, NeedsApproval] = {}
         self._default_approver: NeedsApproval | None = None
         if isinstance(ask, Mapping):
@@ -70,7 +70,7 @@ class Rules:
         self.names = {*(only or ()), *(max_calls if isinstance(max_calls, Mapping) else ()), *self._approvers}
 
     @property
-    def asks(self) -> bool:
+    def may_need_approval(self) -> bool:
         """Whether any call can need approval."""
         return self._default_approver is not None or bool(self._approvers)
 
@@ -83,12 +83,12 @@ class Rules:
             granted = ", ".join(sorted(self._allowed_methods)) or "nothing"
             return f"{names[0] or 'the call'} was not granted; granted: {granted}"
         named = next((self._approvers[name] for name in names if name in self._approvers), None)
-        if named is not None and not self._allowance.names(*names):
+        if named is not None and not self._allowance.has_limit_for(*names):
             return named
         if self._default_approver is not None and not self._has_call_limit:
             return self._default_approver
         try:
-            self._allowance.take(*names)
+            self._allowance.consume(*names)
         except LimitError as error:
             return named or self._default_approver or str(error)
         return ""

@@ -31,7 +31,7 @@ from wetware.client.core.placement import PROCESSORS_KEY, Candidate, matching
 from wetware.client.remote import RemoteNode
 from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
-from wetware.pool.core.dispatch import Begin, Dispatch, Run
+from wetware.pool.core.dispatch import Dispatch, Run, StartRun
 from wetware.pool.mapping import map_concurrently
 from wetware.sandbox.function_source import ITEM, call_of
 from wetware.sandbox.run import RunSpec
@@ -44,14 +44,14 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from wetware.client.core.placement import Condition
-    from wetware.pool.core.dispatch import GiveUp, Instruction
+    from wetware.pool.core.dispatch import FailRun, Instruction
     from wetware.pool.site import PoolSite
     from wetware.sandbox.result import Result
     from wetware.serving.settings import Serve
     from wetware.spawn.spec import SpawnSpec
     from wetware.wasm.program import Program
 
-__all__ = ["Nodes", "OneNode", "Pool"]
+__all__ = ["Nodes", "Pool", "SingleNode"]
 
 POLL_INTERVAL_SECONDS: Final = 1.0
 """The time between two refreshes of the node list while there is work."""
@@ -71,7 +71,7 @@ class PoolRunSpec(RunSpec, total=False):
 
 
 class Nodes(Protocol):
-    """The interface through which a pool reaches its nodes. `Seen` and `OneNode` implement it."""
+    """The interface through which a pool reaches its nodes. `Seen` and `SingleNode` implement it."""
 
     async def nodes(self) -> list[Candidate]:
         """Return all nodes of the pool."""
@@ -88,7 +88,7 @@ class Nodes(Protocol):
         """Return a function that starts a program, choosing the best matching node on each call."""
 
 
-class OneNode:
+class SingleNode:
     """The only node of a pool."""
 
     def __init__(self, node: Any) -> None:
@@ -165,13 +165,13 @@ class Pool:
         asked = self._waiters[run] = _RunWaiter(on_wait)
         problem: WetwareError | None = None
         try:
-            orders = self._queue.ask(run, loop.time())
+            orders = self._queue.submit(run, loop.time())
             if self._queue.running:  # otherwise the nodes are not known yet
-                asked.tell(self._queue.waiting)
+                asked.report_position(self._queue.waiting)
             while True:
                 self._deliver_instructions(orders)
                 self._start_polling()
-                if not isinstance(order := await asked.next(), Begin):
+                if not isinstance(order := await asked.next(), StartRun):
                     raise problem or self._no_node_error or BrokenError("no node can be reached")
                 try:
                     return await self._run(order.peer, source, spec)
@@ -296,12 +296,12 @@ class Pool:
                 found = matching(await self._nodes.nodes(), self._where)
             except WetwareError as error:
                 self._no_node_error = error
-            self._deliver_instructions(self._queue.seen(found, loop.time()))
-            for run, place in self._queue.places().items() if self._queue.waiting else ():
-                self._waiters[run].tell(place)
+            self._deliver_instructions(self._queue.update_nodes(found, loop.time()))
+            for run, place in self._queue.queue_positions().items() if self._queue.waiting else ():
+                self._waiters[run].report_position(place)
             idle = idle + 1 if self._queue.idle else 0
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
-        self._queue.seen((), loop.time())  # the node list will be stale by the time there is new work
+        self._queue.update_nodes((), loop.time())  # the node list will be stale by the time there is new work
 
 
 class _RunWaiter:
@@ -310,7 +310,7 @@ class _RunWaiter:
     def __init__(self, on_wait: Callable[[int], object] | None) -> None:
         self._on_wait = on_wait
         self._queue_position = 0
-        self._order: asyncio.Future[Begin | GiveUp] = asyncio.get_running_loop().create_future()
+        self._order: asyncio.Future[StartRun | FailRun] = asyncio.get_running_loop().create_future()
 
     def deliver(self, order: Instruction) -> None:
         """Deliver the dispatcher's instruction to the waiting caller."""
@@ -323,7 +323,7 @@ class _RunWaiter:
         self._order = asyncio.get_running_loop().create_future()
         return order
 
-    def tell(self, place: int) -> None:
+    def report_position(self, place: int) -> None:
         """Report a changed queue position. An error from the callback fails only this run."""
         if self._on_wait is None or place == self._queue_position or self._order.done():
             return

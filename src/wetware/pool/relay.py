@@ -163,7 +163,10 @@ class Relay:
     async def _forward(self, client: SocketStream, program: Stream) -> None:
         """Forward bytes both ways until the application closes the connection or either side is lost."""
         passing = _Forwarder(client, program)
-        up, down = asyncio.ensure_future(passing.up()), asyncio.ensure_future(passing.down())
+        up, down = (
+            asyncio.ensure_future(passing.client_to_app()),
+            asyncio.ensure_future(passing.app_to_client()),
+        )
         try:
             await asyncio.wait([up, down], return_when=asyncio.FIRST_COMPLETED)
             if up.done() and not down.done():
@@ -207,16 +210,16 @@ class _Forwarder:
         self._switched = False  # whether the connection has switched protocols
         self.unanswered = False
 
-    async def up(self) -> None:
+    async def client_to_app(self) -> None:
         """Forward data from the client to the application."""
         while content := await self._client.read():
             self.unanswered = not self._switched
-            with contextlib.suppress(WetwareError):  # `down` notices it, too
+            with contextlib.suppress(WetwareError):  # `app_to_client` notices it, too
                 await self._program.write(content)
         with contextlib.suppress(WetwareError):
             await self._program.end()
 
-    async def down(self) -> None:
+    async def app_to_client(self) -> None:
         """Forward data from the application to the client."""
         while True:
             try:

@@ -136,14 +136,14 @@ class PoolSite:
             return process
         printed: list[str] = []
 
-        def tell(text: str) -> None:
+        def report(text: str) -> None:
             if sum(map(len, printed)) < MAX_OUTPUT_CHARACTERS:
                 printed.append(text)
             if self._on_output is not None:
                 self._on_output(text)
 
         process = await self._start()
-        reading = [self._read(stream, tell) for stream in (process.stdout, process.stderr)]
+        reading = [self._read(stream, report) for stream in (process.stdout, process.stderr)]
         try:
             if await process.site.ready() is False:
                 raise BrokenError("the program has ended")
@@ -162,11 +162,11 @@ class PoolSite:
     def _read(self, stream: Any, tell: Callable[[str], None]) -> asyncio.Task[Any]:
         content, decoder = bytearray(), codecs.getincrementaldecoder("utf-8")("replace")
 
-        def news() -> None:
+        def read_new_output() -> None:
             tell(decoder.decode(bytes(content)))
             content.clear()
 
-        task = asyncio.create_task(collect(stream, content, news))
+        task = asyncio.create_task(collect(stream, content, read_new_output))
         self._output_tasks.add(task)
         task.add_done_callback(self._output_tasks.discard)
         return task

@@ -74,7 +74,7 @@ class Budget:
             )
 
     @property
-    def overspent(self) -> bool:
+    def is_cpu_exceeded(self) -> bool:
         """Whether the CPU time limit has been exceeded."""
         return self.cpu is not None and self.spent > self.cpu * 1e9
 
@@ -107,6 +107,6 @@ def spend(budgets: Budgets, nanoseconds: int) -> Limit | None:
     over = None
     for budget in budgets:
         budget.spent += nanoseconds
-        if budget.overspent:
+        if budget.is_cpu_exceeded:
             over = Limit(TOTAL_CPU, budget.spent / 1e9, budget.cpu)
     return over

@@ -14,7 +14,7 @@ from wetware.process.states import ENDING
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["begin_end", "end", "link_signal"]
+__all__ = ["begin_end", "end", "linked_exit_reason"]
 
 
 def end(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
@@ -51,7 +51,7 @@ def _forbid_spawns(entry: Entry) -> None:
                     stack.append(child)
 
 
-def link_signal(ended: Entry) -> Linked:
+def linked_exit_reason(ended: Entry) -> Linked:
     """Return the exit reason for the processes that are linked to `ended`."""
     reason = ended.reason
     if isinstance(reason, Linked):

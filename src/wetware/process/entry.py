@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.process.owner import Owner
     from wetware.process.reasons import ExitReason
 
-__all__ = ["FIRST_PID", "INIT_PID", "MAX_PID", "Entry", "takes_effect"]
+__all__ = ["FIRST_PID", "INIT_PID", "MAX_PID", "Entry", "is_live_requester"]
 
 INIT_PID: Final = 1
 """The root of the process tree. It runs no program, cannot be killed, and is not listed."""
@@ -177,7 +177,7 @@ class Entry:
         return f"<process {self.pid} {self.state}>"
 
 
-def takes_effect(by: Entry | None) -> bool:
+def is_live_requester(by: Entry | None) -> bool:
     """Return whether a request made by the process `by` takes effect. None means the node itself."""
     return by is None or by.live
 

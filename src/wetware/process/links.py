@@ -17,8 +17,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
-from wetware.process.ending import end, link_signal
-from wetware.process.entry import takes_effect
+from wetware.process.ending import end, linked_exit_reason
+from wetware.process.entry import is_live_requester
 from wetware.process.errors import init_error, limit_reached
 from wetware.process.instructions import EndForeign, Instruction
 from wetware.process.reasons import Linked, NodeLost
@@ -66,7 +66,7 @@ class Links:
     def link(self, stimulus: Link) -> Sequence[Instruction]:
         """Handle `Link`."""
         a, b = stimulus.a, stimulus.b
-        if not takes_effect(stimulus.by):
+        if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if a is self._init or b is self._init:
             raise init_error("linked")
@@ -75,7 +75,7 @@ class Links:
         for dead, other in ((a, b), (b, a)):
             if dead.state == EXITED:
                 out: list[Instruction] = []
-                end(other, link_signal(dead), out)
+                end(other, linked_exit_reason(dead), out)
                 return out
         if a.links is None or b not in a.links:
             self.check_limit(a)
@@ -86,14 +86,14 @@ class Links:
     def unlink(self, stimulus: Unlink) -> Sequence[Instruction]:
         """Handle `Unlink`."""
         a, b = stimulus.a, stimulus.b
-        if takes_effect(stimulus.by) and a.links and b.links and b in a.links:
+        if is_live_requester(stimulus.by) and a.links and b.links and b in a.links:
             del a.links[b], b.links[a]
         return _NO_INSTRUCTIONS
 
     def link_foreign(self, stimulus: LinkForeign) -> Sequence[Instruction]:
         """Handle `LinkForeign`."""
         entry, peer = stimulus.entry, stimulus.peer
-        if not takes_effect(stimulus.by):
+        if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if entry is self._init:
             raise init_error("linked")
@@ -113,7 +113,7 @@ class Links:
     def unlink_foreign(self, stimulus: UnlinkForeign) -> Sequence[Instruction]:
         """Handle `UnlinkForeign`."""
         entry, peer = stimulus.entry, stimulus.peer
-        if takes_effect(stimulus.by) and entry.foreign and peer in entry.foreign:
+        if is_live_requester(stimulus.by) and entry.foreign and peer in entry.foreign:
             del entry.foreign[peer]
             self._forget(entry, peer)
         return _NO_INSTRUCTIONS
@@ -138,7 +138,7 @@ class Links:
     def released(self, entry: Entry, out: list[Instruction]) -> None:
         """End the processes that were linked to an exited process, local ones first."""
         if entry.links:
-            signal = link_signal(entry)
+            signal = linked_exit_reason(entry)
             for other in entry.links:
                 if other.links is not None:
                     del other.links[entry]

@@ -91,7 +91,7 @@ class Recorder:
         """Return the recorded stimuli as a transcript, oldest first. Refused stimuli appear as comments."""
         records = list(self._ring)
         writer = _Writer()
-        lines = list(writer.before(records))
+        lines = list(writer.setup_lines(records))
         for item in records:
             lines += writer.lines(item)
         return "\n".join(lines)
@@ -106,7 +106,7 @@ class _Writer:
         self._next_pid = 0
 
     # --- processes that existed before the first record ---
-    def before(self, records: list[Stimulus | SpawnRecord | RefusalRecord]) -> Iterator[str]:
+    def setup_lines(self, records: list[Stimulus | SpawnRecord | RefusalRecord]) -> Iterator[str]:
         """Yield the commands that recreate the processes spawned before the first record."""
         spawned = {record[0] for record in records if isinstance(record, tuple)}
         older: dict[Entry, None] = {}

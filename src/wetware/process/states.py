@@ -27,8 +27,8 @@ __all__ = [
     "STARTING",
     "TRANSITIONS",
     "Activity",
+    "DisplayState",
     "Lifecycle",
-    "Shown",
     "Transition",
     "diagram",
 ]
@@ -39,7 +39,7 @@ Lifecycle = Literal["starting", "alive", "paused", "ending", "exited"]
 Activity = Literal["runnable", "running", "waiting"]
 """The scheduler's states of a live process."""
 
-Shown = Literal["starting", "runnable", "running", "waiting", "paused", "ending", "exited"]
+DisplayState = Literal["starting", "runnable", "running", "waiting", "paused", "ending", "exited"]
 """The states shown in listings: the lifecycle states, with `alive` replaced by the scheduler's state."""
 
 STARTING: Final = "starting"

@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, InternalError, WetwareError
 from wetware.process.ending import begin_end, end
-from wetware.process.entry import FIRST_PID, INIT_PID, MAX_PID, Entry, takes_effect
+from wetware.process.entry import FIRST_PID, INIT_PID, MAX_PID, Entry, is_live_requester
 from wetware.process.errors import EndingError, illegal_stimulus_error, init_error, limit_reached
 from wetware.process.instructions import Instruction, Release, Start
 from wetware.process.links import Links
@@ -305,7 +305,7 @@ class ProcessTable:
     # --- ends -------------------------------------------------------------------------------------------
 
     def _kill(self, stimulus: Kill) -> Sequence[Instruction]:
-        if not takes_effect(stimulus.by):
+        if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
             raise init_error("killed")
@@ -366,14 +366,14 @@ class ProcessTable:
     # --- pause ----------------------------------------------------------------------------------------
 
     def _pause(self, stimulus: Pause) -> Sequence[Instruction]:
-        if not takes_effect(stimulus.by):
+        if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
             raise init_error("paused")
         return pause(stimulus.entry, force=stimulus.force)
 
     def _resume(self, stimulus: Resume) -> Sequence[Instruction]:
-        if not takes_effect(stimulus.by):
+        if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
         if stimulus.entry is self.init:
             raise init_error("resumed")

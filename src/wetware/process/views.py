@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from wetware.process.entry import Entry
     from wetware.process.reasons import ExitReason
-    from wetware.process.states import Activity, Shown
+    from wetware.process.states import Activity, DisplayState
 
 __all__ = ["Row", "TreeRow", "listing", "subtree", "tree"]
 
@@ -44,7 +44,7 @@ class Row(NamedTuple):
 
     pid: int
     ppid: int
-    state: Shown
+    state: DisplayState
     reason: ExitReason | None
     created: float
     suspended: bool
@@ -72,7 +72,7 @@ class TreeRow(NamedTuple):
 
 def row(entry: Entry, activity: Callable[[Entry], Activity] | None) -> Row:
     """Return the row of one process. Without `activity`, an alive process is shown as runnable."""
-    state: Shown = "runnable"
+    state: DisplayState = "runnable"
     if entry.state != ALIVE:
         state = entry.state
     elif activity is not None:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import SpawnRequest_Directory
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["DirectoriesInUse", "VolumeServer", "own_volume", "requested_volumes", "reserved"]
+__all__ = ["DirectoriesInUse", "VolumeServer", "local_volume_of", "requested_volumes", "reserve_volume"]
 
 MAX_DIRECTORIES: Final = 16
 """The maximum number of directories per process."""
@@ -84,7 +84,7 @@ class VolumeServer(Volume_Server):
         """Return a volume for a subdirectory of the same root."""
         return VolumeServer(self._root, inside, writable=writable)
 
-    def opened(self, path: str) -> Directory:
+    def open_directory(self, path: str) -> Directory:
         """Return the directory mounted at the guest path `path`, creating it if it is writable.
 
         Raises:
@@ -103,7 +103,7 @@ class VolumeServer(Volume_Server):
         return Directory(at, path, writable=self._writable)
 
     @property
-    def place(self) -> tuple[Path, bool]:
+    def host_location(self) -> tuple[Path, bool]:
         """The path of the directory on this machine, and whether programs may write to it."""
         return self._root.joinpath(*self._subpath), self._writable
 
@@ -132,7 +132,7 @@ class DirectoriesInUse:
             for directory in directories
         ]
         for volume in volumes:
-            place, writable = volume.place
+            place, writable = volume.host_location
             for other, written, who in taken:
                 if (writable or written) and (place.is_relative_to(other) or other.is_relative_to(place)):
                     raise FailedError(
@@ -141,7 +141,7 @@ class DirectoriesInUse:
                     )
             taken.append((place, writable, "the same process"))
 
-    def given(self, process: Holder, directories: Sequence[Directory]) -> None:
+    def record_mounts(self, process: Holder, directories: Sequence[Directory]) -> None:
         """Record that a process was given these directories."""
         self._mounts = dict(self._live_mounts())
         if directories:
@@ -162,10 +162,10 @@ async def requested_volumes(directories: Sequence[SpawnRequest_Directory]) -> li
         raise LimitError(
             f"too many directories for one process (maximum {MAX_DIRECTORIES})", limit="directories"
         )
-    return [(one.path, await own_volume(one.volume)) for one in directories]
+    return [(one.path, await local_volume_of(one.volume)) for one in directories]
 
 
-async def own_volume(capability: Any) -> VolumeServer:
+async def local_volume_of(capability: Any) -> VolumeServer:
     """Return the volume that a capability refers to. Raises `LocalError` if it is not a local volume."""
     server = local(capability) if capability else None
     if server is None and capability:
@@ -187,7 +187,7 @@ def _user_private_directories() -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def reserved(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Iterator[VolumeServer]:
+def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) -> Iterator[VolumeServer]:
     """Provide a local directory as a volume, and lock it against other nodes while in use.
 
     Args:

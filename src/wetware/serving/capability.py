@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.serving.sites import ReservedAddress
     from wetware.wasm.loading.loader import Loader
 
-__all__ = ["Addresses", "SiteFacade", "own_site"]
+__all__ = ["Addresses", "SiteFacade", "local_site_of"]
 
 MAX_UNUSED_RESERVATIONS: Final = 64
 """The maximum number of addresses that one holder may have reserved but not used."""
@@ -107,7 +107,7 @@ class SiteFacade(Site_Server):
         self._reserved = reserved
         reserved.add(self)
 
-    def take(self) -> ReservedAddress:
+    def claim(self) -> ReservedAddress:
         """Claim the address for an application. Raises `LocalError` if it was already claimed."""
         address, self._address = self._address, None
         if address is None:
@@ -115,7 +115,7 @@ class SiteFacade(Site_Server):
         self._reserved.discard(self)
         return address
 
-    def serves(self, leader: Process) -> None:
+    def set_leader(self, leader: Process) -> None:
         """Record the leader process of the application at this address."""
         self._leader = leader
 
@@ -154,7 +154,7 @@ class SiteFacade(Site_Server):
         return {"connection": TcpConnection(streams, Scope(None), site.relayed)}
 
 
-def own_site(capability: Any) -> SiteFacade:
+def local_site_of(capability: Any) -> SiteFacade:
     """Return the site behind a capability. Raises `LocalError` unless it belongs to this node."""
     server = local(capability)
     if not isinstance(server, SiteFacade):

@@ -6,8 +6,8 @@ Invariants:
    invalid request is rejected after all earlier ones have their responses.
 2. Every buffer is bounded: request heads (`MAX_HEADER_BYTES`), bodies (`Serve.body`), the bytes between body
    chunks, and data waiting for a slow application or client (`WINDOW`).
-3. Every wait for the client has a deadline (`expect`): `HEADER_TIMEOUT_SECONDS` for a request head, and
-   `Serve.idle` for a client that sends or reads nothing.
+3. Every wait for the client has a deadline (`set_read_deadline`): `HEADER_TIMEOUT_SECONDS` for a request
+   head, and `Serve.idle` for a client that sends or reads nothing.
 4. If a response finishes before its request does, the rest of the request is read and discarded for a while.
    Closing a socket with unread data sends a reset, which can destroy the response (RFC 9112, 9.6).
 5. A client that has half-closed the connection may still read. The application is notified that the client
@@ -24,7 +24,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import httptools
 
-from wetware.serving.core.answer import Answer, error_response
 from wetware.serving.core.request_head import (
     MAX_HEADER_BYTES,
     RefusedError,
@@ -32,6 +31,7 @@ from wetware.serving.core.request_head import (
     headers_too_long_error,
     read_head,
 )
+from wetware.serving.core.response import ResponseEncoder, error_response
 from wetware.serving.request import FOREVER, HttpRequest
 from wetware.serving.websocket import WebSocket, wants_websocket
 from wetware.serving.wire.records import LEFT
@@ -138,21 +138,21 @@ class HttpConnection:
             return False
         self._half_closed = True
         if active.worker is not None:
-            active.worker.say(LEFT, active.number)
+            active.worker.send_record(LEFT, active.number)
         return True
 
     def pause_writing(self) -> None:
         self.slow = True
-        self._expect_reading()
+        self._set_write_deadline()
 
     def resume_writing(self) -> None:
         self.slow = False
         if self._socket is not None:
             self._socket.acknowledge()
-            self.expect()
+            self.set_read_deadline()
         elif self._active_request is not None:
             self._active_request.acknowledge()
-            self.expect()
+            self.set_read_deadline()
         elif self._discard_until == FOREVER and not self.transport.is_closing():
             self._start_next()
 
@@ -186,10 +186,10 @@ class HttpConnection:
         if receiving is not None:
             if receiving.begun:
                 receiving.push()
-                self.expect()
+                self.set_read_deadline()
             elif receiving is self._active_request:
                 self._begin(receiving)
-            self.steer()
+            self.update_flow_control()
 
     def _feed(self, data: bytes) -> None:
         """Feed bytes to the parser, and restart it after each request that asks for a protocol upgrade."""
@@ -262,7 +262,7 @@ class HttpConnection:
                 return
             framing = b"transfer-encoding: chunked" if chunked else b"content-length: %d" % length
             self._framing = b"POST / HTTP/1.1\r\n%b\r\n\r\n" % framing
-        answer = Answer(head=method == "HEAD", old=old, keep=keep)
+        answer = ResponseEncoder(head=method == "HEAD", old=old, keep=keep)
         self._incoming_request = request = HttpRequest(self, fields, answer, length, expects)
         if self._active_request is not None:
             self._waiting.append(request)
@@ -291,45 +291,45 @@ class HttpConnection:
         if request is self._active_request:
             if request.begun:
                 request.push()
-                self.expect()
+                self.set_read_deadline()
             else:
                 self._begin(request)
 
     # --- requests
     @property
-    def asks(self) -> bool:
+    def has_pending_request(self) -> bool:
         """Whether the client has started a request that has no complete response yet."""
         return self._header_bytes > 0 or bool(self._url) or self._active_request is not None
 
     def _begin(self, request: HttpRequest) -> None:
         request.begun = True
         request.deadline = self.site.now + self.site.settings.answer
-        self.expect()
-        self.site.ask(request)
+        self.set_read_deadline()
+        self.site.dispatch(request)
 
-    def expect(self) -> None:
+    def set_read_deadline(self) -> None:
         """Set the deadline for the client's next bytes."""
         active = self._active_request
-        if self.slow:  # `_expect_reading` has already set the deadline
+        if self.slow:  # `_set_write_deadline` has already set the deadline
             return
         if self._socket is not None:
-            self._socket.expect()
+            self._socket.set_read_deadline()
         elif active is not None and (active.complete or active.expects or self._paused):
             self.deadline = FOREVER
         else:
             self.deadline = self.site.now + self.site.settings.idle
 
-    def _expect_reading(self) -> None:
+    def _set_write_deadline(self) -> None:
         """Set the deadline by which the client must read some of the response."""
         self._sent_at_deadline = self._written - self.transport.get_write_buffer_size()
         self.deadline = self.site.now + self.site.settings.idle
 
-    def steer(self) -> None:
+    def update_flow_control(self) -> None:
         """Apply backpressure: pause reading while requests or body data are queued, otherwise resume."""
         receiving, paused = self._incoming_request, self._paused
         self.pause(pause=len(self._waiting) > 0 or (receiving is not None and receiving.full))
         if paused and not self._paused:
-            self.expect()
+            self.set_read_deadline()
 
     def pause(self, *, pause: bool) -> None:
         """Pause or resume reading from the client."""
@@ -345,13 +345,13 @@ class HttpConnection:
             self._written += len(content)
             self.transport.write(content)
 
-    def answered(self, request: HttpRequest) -> None:
+    def on_response_done(self, request: HttpRequest) -> None:
         """Continue with the next request, now that this one's response is completely written."""
         if not request.answer.keep:
-            self.part()
+            self.close_when_done()
             return
         if not request.complete:
-            request.dismiss()
+            request.discard_body()
         self._active_request = None
         if not self.slow:
             self._start_next()
@@ -361,17 +361,17 @@ class HttpConnection:
         if self._waiting:
             self._active_request = following = self._waiting.popleft()
             self._begin(following)
-            self.steer()
+            self.update_flow_control()
         elif self._refusal is not None:
             self.refuse(self._refusal.status, self._refusal.words)
         elif self.site.draining or self._half_closed:
-            self.part()
+            self.close_when_done()
         else:
             self.deadline = self.site.now + (
                 HEADER_TIMEOUT_SECONDS if self._url or self._header_bytes > 0 else self.site.settings.idle
             )
 
-    def part(self) -> None:
+    def close_when_done(self) -> None:
         """Close the connection once all responses are sent and the client stops sending (invariant 4)."""
         self._active_request = None
         self._waiting.clear()
@@ -385,7 +385,7 @@ class HttpConnection:
             self.pause(pause=False)
             self.deadline = now + DISCARD_TIMEOUT_SECONDS
             return
-        self._expect_reading()
+        self._set_write_deadline()
         self.transport.close()
 
     def _reject_after_pending(self, refusal: RefusedError) -> None:
@@ -414,7 +414,7 @@ class HttpConnection:
             is_head = active is not None and active.fields[0] == "HEAD"
             self.site.responses[status // 100] += 1
             self.write(error_response(status, why, self.site.date, head=is_head))
-            self.part()
+            self.close_when_done()
 
     def expire(self) -> None:
         """Handle an expired deadline: the client has not sent or read anything for too long."""
@@ -422,12 +422,12 @@ class HttpConnection:
         if (
             unsent and self._written - unsent > self._sent_at_deadline
         ):  # the client is reading, although slowly
-            self._expect_reading()
+            self._set_write_deadline()
         elif unsent or self._discard_until != FOREVER or self.transport.is_closing():
             self.transport.abort()
         elif self._socket is not None:
             self._socket.expire()
-        elif self.asks:
+        elif self.has_pending_request:
             self.refuse(408, "timed out waiting for the request")
         else:
             self.transport.close()
@@ -438,8 +438,8 @@ class HttpConnection:
         If `idle` is true, also close an idle connection.
         """
         if self._socket is not None:
-            self._socket.leave()
-        elif idle and not self.asks:
+            self._socket.close_for_shutdown()
+        elif idle and not self.has_pending_request:
             self.transport.close()
         elif self._active_request is not None and not self._active_request.answer.begun:
             self._active_request.answer.keep = False
@@ -447,7 +447,7 @@ class HttpConnection:
     def tick(self, now: float) -> None:
         """Check the deadlines. Called once a second."""
         if self._paused:
-            (self._socket or self).steer()
+            (self._socket or self).update_flow_control()
         request = self._socket or self._active_request
         if request is not None and request.deadline < now and not self.transport.is_closing():
             if request.worker is not None:

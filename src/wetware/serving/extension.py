@@ -62,7 +62,7 @@ class ServingExtension(Extension):
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         if self._addresses is None or SERVE not in grant:
             return {}
-        return {SERVE: self._addresses.makers()[SERVE](account)}
+        return {SERVE: self._addresses.factories()[SERVE](account)}
 
     def revoke(self, account: PeerId, reason: str) -> None:
         if self._addresses is not None:
@@ -72,16 +72,18 @@ class ServingExtension(Extension):
         capabilities: Any = plan.get("capabilities") or {}
         if SERVE not in capabilities:
             return None
-        from wetware.serving.capability import own_site
+        from wetware.serving.capability import local_site_of
 
-        site = own_site(capabilities.pop(SERVE))  # in place, so that the program's session does not hold it
-        address = site.take()
+        site = local_site_of(
+            capabilities.pop(SERVE)
+        )  # in place, so that the program's session does not hold it
+        address = site.claim()
         dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
         if address.settings.processes > 1 and any(directory.writable for directory in dirs):
             address.close()
             raise LocalError("a writable directory cannot be shared: use one process, or make it read-only")
         leader = self.sites.open(address, plan)
-        site.serves(leader)
+        site.set_leader(leader)
         return leader
 
     async def metrics(self) -> Sequence[Metric]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from wetware.serving.core.answer import InvalidAnswerError
+from wetware.serving.core.response import InvalidResponseError
 from wetware.serving.wire.records import (
     ANSWER,
     BEGIN,
@@ -22,7 +22,7 @@ from wetware.serving.wire.records import (
 
 if TYPE_CHECKING:
     from wetware.serving.connection import HttpConnection
-    from wetware.serving.core.answer import Answer
+    from wetware.serving.core.response import ResponseEncoder
     from wetware.serving.worker import Worker
 
 __all__ = ["FOREVER", "HttpRequest", "PendingRequest"]
@@ -49,7 +49,7 @@ class PendingRequest(Protocol):
     def record(self) -> tuple[Any, ...]:
         """Return the record that sends the request to the process."""
 
-    def said(self, kind: int, content: bytes) -> bool:
+    def handle_record(self, kind: int, content: bytes) -> bool:
         """Handle a record from the process for this request. Return True if it was the last one."""
 
     def lost(self, status: int, why: str) -> None:
@@ -90,7 +90,12 @@ class HttpRequest:
     )
 
     def __init__(
-        self, connection: HttpConnection, fields: tuple[Any, ...], answer: Answer, length: int, expects: bool
+        self,
+        connection: HttpConnection,
+        fields: tuple[Any, ...],
+        answer: ResponseEncoder,
+        length: int,
+        expects: bool,
     ) -> None:
         self.connection = connection
         self.fields = fields
@@ -113,31 +118,31 @@ class HttpRequest:
         self._unacknowledged = len(body)
         return (REQUEST, self.number, *self.fields, body, not self.complete)
 
-    def said(self, kind: int, content: bytes) -> bool:
+    def handle_record(self, kind: int, content: bytes) -> bool:
         connection, answer = self.connection, self.answer
         try:
             if kind == ANSWER or kind == BEGIN:  # noqa: PLR1714, SIM109 - faster than `in`
                 status, size = STATUS.unpack_from(content)
                 lines, body = content[4 : 4 + size], content[4 + size :]
                 if answer.begun:
-                    raise InvalidAnswerError("the application started its response twice")
+                    raise InvalidResponseError("the application started its response twice")
                 whole = kind == ANSWER
-                answer.keep = answer.keep and (self.complete or self._ends_soon)
-                head = answer.begin(status, lines, body, connection.site.date, whole=whole)
+                answer.keep = answer.keep and (self.complete or self._is_nearly_complete)
+                head = answer.encode_head(status, lines, body, connection.site.date, whole=whole)
                 connection.site.responses[status // 100] += 1
                 connection.write(head)
                 if whole:
-                    connection.answered(self)
+                    connection.on_response_done(self)
                     return True
                 self.deadline = FOREVER
                 self._count_response_bytes(len(body))
             elif kind == PART or kind == WHOLE:  # noqa: PLR1714, SIM109 - as above
                 if not answer.begun:
-                    raise InvalidAnswerError("the application sent a body before starting its response")
+                    raise InvalidResponseError("the application sent a body before starting its response")
                 last = kind == WHOLE
-                connection.write(answer.part(content, last=last))
+                connection.write(answer.encode_chunk(content, last=last))
                 if last:
-                    connection.answered(self)
+                    connection.on_response_done(self)
                     return True
                 self._count_response_bytes(len(content))
             elif kind == TAKEN:
@@ -146,18 +151,18 @@ class HttpRequest:
                     self.expects = False
                     self.deadline = connection.site.now + connection.site.settings.answer
                     connection.write(_CONTINUE)
-                    connection.expect()
-                connection.steer()
+                    connection.set_read_deadline()
+                connection.update_flow_control()
             elif kind == FAILED:
                 self.lost(500, "the application failed")
                 return True
-        except (InvalidAnswerError, struct.error) as error:
+        except (InvalidResponseError, struct.error) as error:
             if self.worker is not None:
-                self.worker.say(GONE, self.number)
+                self.worker.send_record(GONE, self.number)
             self.lost(
                 502,
                 str(error)
-                if isinstance(error, InvalidAnswerError)
+                if isinstance(error, InvalidResponseError)
                 else "the application sent a malformed response",
             )
             return True
@@ -178,10 +183,10 @@ class HttpRequest:
         return crowded or len(self.body) + self._unacknowledged >= WINDOW
 
     @property
-    def _ends_soon(self) -> bool:
+    def _is_nearly_complete(self) -> bool:
         return not self.expects and 0 < self.length <= self.received + MAX_DISCARDED_BYTES
 
-    def dismiss(self) -> None:
+    def discard_body(self) -> None:
         """Discard the rest of the body, because the response is complete."""
         self.worker, self.body, self._unacknowledged = None, b"", 0
 
@@ -192,17 +197,17 @@ class HttpRequest:
             self._unacknowledged += len(body)
             if not self.answer.begun:
                 self.deadline = self.connection.site.now + self.connection.site.settings.answer
-            self.worker.say(PART, self.number, body, not self.complete)
+            self.worker.send_record(PART, self.number, body, not self.complete)
 
     def _count_response_bytes(self, count: int) -> None:
         self._credit_due += count
         if self._credit_due > 2 * WINDOW:
-            raise InvalidAnswerError("the application exceeded its flow control window")
+            raise InvalidResponseError("the application exceeded its flow control window")
         if self._credit_due >= WINDOW // 4 and not self.connection.slow:
             self.acknowledge()
 
     def acknowledge(self) -> None:
         """Acknowledge the response bytes that were sent, so that the application can send more."""
         if self._credit_due and self.worker is not None:
-            self.worker.say(TAKEN, self.number, self._credit_due)
+            self.worker.send_record(TAKEN, self.number, self._credit_due)
             self._credit_due = 0

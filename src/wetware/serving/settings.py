@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.text import pem
+from wetware.base.text import normalize_pem
 from wetware.base.units import parse_duration, parse_size
 from wetware.cluster.net.addresses import Address, parse_address
 from wetware.errors import LocalError
@@ -89,7 +89,7 @@ class Serve:
         if bool(self.certificate) != bool(self.key):
             raise LocalError("specify both a certificate and its key, or neither")
         for name in ("certificate", "key") if self.certificate else ():
-            object.__setattr__(self, name, pem(getattr(self, name), f"the {name} for https"))
+            object.__setattr__(self, name, normalize_pem(getattr(self, name), f"the {name} for https"))
 
     @property
     def place(self) -> Address:

@@ -20,7 +20,7 @@ import logging
 import time
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, WetwareError
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS, HttpConnection
 from wetware.serving.core.dispatcher import Dispatcher
@@ -166,10 +166,10 @@ class Site:
         return not (self.over.done() or self.draining)
 
     def _tick(self) -> None:
-        self.look(time.monotonic() - self._started_at)
+        self.check_deadlines(time.monotonic() - self._started_at)
         self._timer = asyncio.get_running_loop().call_later(TICK_SECONDS, self._tick)
 
-    def look(self, now: float) -> None:
+    def check_deadlines(self, now: float) -> None:
         """Check all deadlines. `now` is the number of seconds since the site started."""
         self.now = now
         self.date = f"date: {email.utils.formatdate(usegmt=True)}\r\n".encode()
@@ -181,7 +181,7 @@ class Site:
                 log.warning(
                     "a process of %s has not read requests for %g s; replacing it", self.address, timeout
                 )
-                worker.lose(504, "the application timed out")
+                worker.fail_requests(504, "the application timed out")
                 worker.kill()
 
     async def drain(self, grace: float = DRAIN_GRACE_SECONDS) -> None:
@@ -251,7 +251,7 @@ class Site:
         for sock in self._sockets:
             sock.close()
         for worker, process in list(self.workers.items()):
-            worker.lose(502, "the application has exited")
+            worker.fail_requests(502, "the application has exited")
             process.kill()
         for connection in list(self.connections):
             connection.transport.abort()  # error responses were sent if the socket had space
@@ -277,7 +277,7 @@ class Site:
             if self._failures:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(
-                        exponential(self._failures - 1, INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+                        exponential_delay(self._failures - 1, INITIAL_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
                     ):
                         await self._shutdown_started.wait()
 
@@ -298,7 +298,7 @@ class Site:
             process.kill()
             self.workers.pop(worker, None)
             self._dispatcher.remove(worker)
-            worker.lose(502, "the application has exited")
+            worker.fail_requests(502, "the application has exited")
         if worker.used:
             self._failures = 0
         else:
@@ -314,15 +314,15 @@ class Site:
         self._ready.set()
         self._dispatch(worker, self._dispatcher.add(worker))
 
-    def free(self, worker: Worker) -> None:
+    def on_worker_free(self, worker: Worker) -> None:
         """Dispatch the next requests to a worker that has read all its records."""
-        self._dispatch(worker, self._dispatcher.free(worker))
+        self._dispatch(worker, self._dispatcher.next_batch(worker))
 
     def _dispatch(self, worker: Worker, requests: list[PendingRequest]) -> None:
         if requests:
             worker.begin(requests)
 
-    def answered(self, worker: Worker) -> None:
+    def on_response_done(self, worker: Worker) -> None:
         """Record that a worker finished a request. With `Serve.fresh`, kill its process."""
         if self.settings.fresh and not worker.open:
             worker.kill()
@@ -330,10 +330,10 @@ class Site:
     def lost(self, worker: Worker) -> None:
         """Remove a worker whose channel has closed, and fail its requests."""
         self._dispatcher.remove(worker)
-        worker.lose(502, "the application has exited")
+        worker.fail_requests(502, "the application has exited")
 
     # --- called by connections
-    def ask(self, request: PendingRequest) -> None:
+    def dispatch(self, request: PendingRequest) -> None:
         """Dispatch a request to a free worker, or queue it."""
         worker = self._dispatcher.offer(request)
         if worker is not None:

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 __all__ = ["ReservedAddress", "Sites", "reserve"]
 
-_LEADER: Final = b"""(module
+_LEADER_PROGRAM: Final = b"""(module
   (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
   (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
   (memory (export "memory") 1 1)
@@ -78,7 +78,7 @@ async def reserve(settings: Serve, loader: Loader) -> ReservedAddress:
     Raises:
         LocalError: The address is not local or is in use, or the certificate is invalid.
     """
-    leader = await loader.load(_LEADER)
+    leader = await loader.load(_LEADER_PROGRAM)
     tls = _tls_context(settings) if settings.certificate else None
     return ReservedAddress(settings, await _open_sockets(settings.place), tls, leader)
 

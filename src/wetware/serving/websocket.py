@@ -19,7 +19,7 @@ from wsproto.connection import Connection, ConnectionState, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, TextMessage
 from wsproto.utilities import ProtocolError, generate_accept_token
 
-from wetware.serving.core.answer import InvalidAnswerError, checked_lines
+from wetware.serving.core.response import InvalidResponseError, validate_header_lines
 from wetware.serving.request import FOREVER
 from wetware.serving.wire.records import (
     ACCEPT,
@@ -58,7 +58,7 @@ _HANDSHAKE_HEADERS: Final = re.compile(
     re.IGNORECASE | re.MULTILINE,
 )
 """The handshake headers that the node sets itself."""
-_MESSAGES: Final = {
+_MESSAGE_KINDS: Final = {
     TEXT: (True, True),
     TEXT_BEGIN: (True, False),
     PART: (False, True),
@@ -134,8 +134,8 @@ class WebSocket:
         else:
             self._key = keys[0]
             self.deadline = connection.site.now + connection.site.settings.answer
-            connection.site.ask(self)
-            connection.expect()
+            connection.site.dispatch(self)
+            connection.set_read_deadline()
             if rest:
                 self.received(rest)
 
@@ -148,11 +148,11 @@ class WebSocket:
         asked = [value for name, value in self._fields[4] if name == b"sec-websocket-protocol"]
         return [word.strip() for word in b",".join(asked).decode("latin-1").split(",") if word.strip()]
 
-    def said(self, kind: int, content: bytes) -> bool:
+    def handle_record(self, kind: int, content: bytes) -> bool:
         try:
-            if kind in _MESSAGES:
+            if kind in _MESSAGE_KINDS:
                 if self.open:
-                    is_text, whole = _MESSAGES[kind]
+                    is_text, whole = _MESSAGE_KINDS[kind]
                     event: TextMessage | BytesMessage = (
                         TextMessage(content.decode(), message_finished=whole)
                         if is_text
@@ -161,7 +161,7 @@ class WebSocket:
                     self._connection.write(self._protocol.send(event))
                     self._credit_due += len(content)
                     if self._credit_due > 2 * WINDOW:
-                        raise InvalidAnswerError("the application exceeded its flow control window")
+                        raise InvalidResponseError("the application exceeded its flow control window")
                     if self._credit_due >= WINDOW // 4 and not self._connection.slow:
                         self.acknowledge()
             elif kind == ACCEPT and self._early_data is not None:
@@ -171,8 +171,8 @@ class WebSocket:
                 return True
             elif kind == TAKEN:
                 self._unacknowledged -= LENGTH.unpack(content)[0]
-                self.steer()
-        except (InvalidAnswerError, ProtocolError, ValueError, struct.error):
+                self.update_flow_control()
+        except (InvalidResponseError, ProtocolError, ValueError, struct.error):
             if self.worker is not None:
                 self.worker.forget(self)
             self.lost(502, "the application sent a malformed response")
@@ -180,7 +180,7 @@ class WebSocket:
 
     def _accept(self, content: bytes) -> None:
         chosen, size = STATUS.unpack_from(content)
-        lines = _HANDSHAKE_HEADERS.sub(b"", checked_lines(content[4 : 4 + size]))
+        lines = _HANDSHAKE_HEADERS.sub(b"", validate_header_lines(content[4 : 4 + size]))
         subprotocol = content[4 + size : 4 + size + chosen]
         if (
             subprotocol.decode("latin-1") in self._subprotocols()
@@ -194,7 +194,7 @@ class WebSocket:
         early, self._early_data = self._early_data, None
         self.open = True
         self.deadline = FOREVER
-        self._connection.expect()
+        self._connection.set_read_deadline()
         if early:
             self.received(early)
 
@@ -214,7 +214,7 @@ class WebSocket:
         self.open = False
         if not self._connection.transport.is_closing():
             self._connection.write(self._protocol.send(CloseConnection(code, reason or None)))
-            self._connection.expect()
+            self._connection.set_read_deadline()
 
     def lost(self, status: int, why: str) -> None:
         if self.open:
@@ -235,11 +235,11 @@ class WebSocket:
                     if not self._handle(event):
                         return
             except ProtocolError:  # the client sent data after its own Close
-                self._connection.part()
+                self._connection.close_when_done()
                 return
             if not self.open:
-                self._connection.expect()
-        self.steer()
+                self._connection.set_read_deadline()
+        self.update_flow_control()
 
     def _handle(self, event: Any) -> bool:
         """Handle a protocol event. Return False if no more events may follow."""
@@ -248,7 +248,7 @@ class WebSocket:
             self._length += len(event.data)
             if self._length > MAX_MESSAGE_LENGTH:
                 self._close_with(_CLOSE_TOO_LONG)
-                self._connection.part()
+                self._connection.close_when_done()
                 return False
             if event.message_finished:
                 joined = "".join if isinstance(event, TextMessage) else b"".join
@@ -256,7 +256,7 @@ class WebSocket:
                 self._fragments, self._length = [], 0
                 if self.worker is not None and self.open:
                     self._unacknowledged += len(message) + MESSAGE
-                    self.worker.say(MORE, self.number, message)
+                    self.worker.send_record(MORE, self.number, message)
         elif isinstance(event, Ping):
             if self.open:
                 self._connection.write(self._protocol.send(event.response()))
@@ -268,7 +268,7 @@ class WebSocket:
             if self._protocol.state is ConnectionState.CLOSED:
                 self._connection.transport.close()
             else:  # the client violated the protocol
-                self._connection.part()
+                self._connection.close_when_done()
             return False
         return True
 
@@ -290,15 +290,15 @@ class WebSocket:
         waiting = self._unacknowledged + len(self._early_data or b"")
         return crowded or waiting >= WINDOW or self._connection.slow
 
-    def steer(self) -> None:
+    def update_flow_control(self) -> None:
         """Apply backpressure: pause reading while too much data is queued in either direction."""
         self._connection.pause(pause=self._is_full)
 
     def acknowledge(self) -> None:
         """Let the application send more, now that the client has read enough."""
-        self.steer()
+        self.update_flow_control()
         if self._credit_due and self.worker is not None:
-            self.worker.say(TAKEN, self.number, self._credit_due)
+            self.worker.send_record(TAKEN, self.number, self._credit_due)
             self._credit_due = 0
 
     def disconnected(self) -> None:
@@ -306,7 +306,7 @@ class WebSocket:
         self.open = False
         self._notify_closed(_CLOSE_ABNORMAL)
 
-    def leave(self) -> None:
+    def close_for_shutdown(self) -> None:
         """Close or reject the WebSocket, because the site is shutting down."""
         if self._early_data is None:
             self._close_with(_GOING_AWAY)
@@ -314,7 +314,7 @@ class WebSocket:
             self._notify_closed(_GOING_AWAY)
             self._connection.refuse(503, "the application is shutting down")
 
-    def expect(self) -> None:
+    def set_read_deadline(self) -> None:
         """Set the deadline for the client's next bytes."""
         if self._early_data is None:
             seconds = PING_SECONDS if self.open else CLOSING_SECONDS
@@ -325,13 +325,13 @@ class WebSocket:
     def expire(self) -> None:
         """Handle an expired deadline: ping a silent client, or abort if it ignored the last ping."""
         if not self.open:
-            self._connection.part()
+            self._connection.close_when_done()
         elif self._pinged:
             self._connection.transport.abort()
         else:
             self._pinged = not self._is_full  # a pong cannot be seen while reading is paused
             self._connection.write(self._protocol.send(Ping()))
-            self.expect()
+            self.set_read_deadline()
 
 
 def _is_key(text: bytes) -> bool:

@@ -83,7 +83,7 @@ class Worker(WorkerSlot):
         self._batch_size, self._batch_sent_at = len(records), perf_counter()
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
 
-    def say(self, kind: int, *rest: Any) -> None:
+    def send_record(self, kind: int, *rest: Any) -> None:
         """Send a record to the process.
 
         `rest` holds the record's fields, starting with the request number.
@@ -97,12 +97,12 @@ class Worker(WorkerSlot):
         """Cancel a request whose client is gone. For a WebSocket, `why` is the close code and reason."""
         if self.asked.pop(asked.number, None) is not None:
             self.open -= 1
-            self.say(GONE, asked.number, *why)
-            self._site.answered(self)
+            self.send_record(GONE, asked.number, *why)
+            self._site.on_response_done(self)
 
     def stop(self) -> None:
         """Ask the process to exit once it has finished all its requests."""
-        self.say(STOP)
+        self.send_record(STOP)
 
     # --- from the process
     def _on_data(self, content: bytes) -> None:
@@ -120,25 +120,25 @@ class Worker(WorkerSlot):
             at = stop
             asked = self.asked.get(number)
             if asked is not None:
-                if asked.said(kind, content[begin:stop]):
+                if asked.handle_record(kind, content[begin:stop]):
                     self.asked.pop(number, None)
                     self.open -= 1
-                    self._site.answered(self)
+                    self._site.on_response_done(self)
             elif kind == READY and not self.ready:
                 self.ready = True
                 self._site.started(self)
         self._buffer = content[at:]
         if self._batch_size:
-            self.took(self._batch_size, perf_counter() - self._batch_sent_at)
+            self.record_latency(self._batch_size, perf_counter() - self._batch_sent_at)
             self._batch_size = 0
         if self.ready:
-            self._site.free(self)
+            self._site.on_worker_free(self)
 
     def ended(self) -> None:
         """Notify the site that the process has ended or closed its channel."""
         self._site.lost(self)
 
-    def lose(self, status: int, why: str) -> None:
+    def fail_requests(self, status: int, why: str) -> None:
         """Fail all requests of the process with a status and a reason."""
         asked, self.asked = self.asked, {}
         self.open = 0

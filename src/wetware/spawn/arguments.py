@@ -15,7 +15,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["check_arguments", "two_at_one_path"]
+__all__ = ["check_arguments", "find_duplicate_mount"]
 
 
 class _GrantedDirectory(Protocol):
@@ -28,7 +28,7 @@ class _GrantedDirectory(Protocol):
 G = TypeVar("G", bound=_GrantedDirectory)
 
 
-def two_at_one_path(directories: Iterable[G]) -> tuple[G, G] | None:
+def find_duplicate_mount(directories: Iterable[G]) -> tuple[G, G] | None:
     """Return two different directories that are mounted at the same guest path, or None."""
     named: dict[str, G] = {}
     for directory in directories:
@@ -60,7 +60,7 @@ def _check_dirs(given: Any) -> None:
             raise LocalError(
                 f"a directory needs a path in the program: use dirs=[Dir({str(directory)!r}, '/data')]"
             )
-    if (pair := two_at_one_path(given)) is not None:
+    if (pair := find_duplicate_mount(given)) is not None:
         raise LocalError(f"two directories are mounted at {pair[0].guest}; give each its own path")
 
 

@@ -25,7 +25,7 @@ from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
-from wetware.base.allowance import Allowance
+from wetware.base.allowance import UsageLimiter
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client
 from wetware.capnp.runtime import Server
@@ -101,7 +101,7 @@ def exported(
             f"a value of type {type(target).__name__} has no method that could be called; "
             "pass plain data in the `values` of a run, or as arguments"
         )
-    return _ExportedObject(methods, Allowance(max_calls, "calls"))
+    return _ExportedObject(methods, UsageLimiter(max_calls, "calls"))
 
 
 def _instance_of(kind: type) -> object:
@@ -138,7 +138,7 @@ class _ExportedObject(HostObject_Server):
 
     HANDOFF = True
 
-    def __init__(self, methods: dict[str, Callable[..., Any]], allowance: Allowance) -> None:
+    def __init__(self, methods: dict[str, Callable[..., Any]], allowance: UsageLimiter) -> None:
         self._methods = methods
         self._allowance = allowance
         self._semaphore = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
@@ -158,7 +158,7 @@ class _ExportedObject(HostObject_Server):
         try:
             positional, named = plain_data.decode(bytes(arguments))
             bound = bind(function, positional, named)
-            self._allowance.take(method)
+            self._allowance.consume(method)
         except LimitError as error:
             return _error_reply(PermissionError(str(error)))
         except (TypeError, ValueError) as error:

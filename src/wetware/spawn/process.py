@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 __all__ = ["CHUNK_BYTES", "Input", "Output", "ProcessCapability", "ProcessHandle", "client_of"]
 
 C = TypeVar("C", bound="Client")
-Ask = Callable[[Awaitable[Any]], Awaitable[Any]]
+RequestRunner = Callable[[Awaitable[Any]], Awaitable[Any]]
 """A function that awaits a response which should arrive promptly, and may apply a timeout."""
 
 CHUNK_BYTES: Final = 64 << 10
@@ -48,10 +48,10 @@ class ProcessCapability(ProcessClient):
 
     __slots__ = ("_ask",)
 
-    _ask: Ask
+    _ask: RequestRunner
 
     @classmethod
-    def around(cls, process: ProcessClient, ask: Ask) -> Self:
+    def wrap(cls, process: ProcessClient, ask: RequestRunner) -> Self:
         """Cast a process client to this class. Its calls are awaited through `ask`."""
         made = process._as(cls)  # noqa: SLF001 - its way to cast
         made._ask = ask  # noqa: SLF001 - of this class
@@ -146,9 +146,9 @@ class ProcessHandle:
         stderr: The process's standard error.
     """
 
-    def __init__(self, process: ProcessClient, ask: Ask = _without_timeout) -> None:
+    def __init__(self, process: ProcessClient, ask: RequestRunner = _without_timeout) -> None:
         self._ask = ask
-        self.client = ProcessCapability.around(process, ask)
+        self.client = ProcessCapability.wrap(process, ask)
         self.stdin = Input(process)
         self.stdout = Output(process.read_stdout)
         self.stderr = Output(process.read_stderr)

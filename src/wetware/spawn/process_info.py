@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, get_args
 
 from wetware.base.records import record
 from wetware.process.reasons import Exited, Killed, Limit, Linked, NodeLost, Shutdown, Trapped
-from wetware.process.states import Shown
+from wetware.process.states import DisplayState
 from wetware.spawn.usage import UsageTotals
 from wetware.wasm.loading.cid import Cid
 
@@ -22,7 +22,7 @@ __all__ = ["ProcessInfo", "info_fields", "info_of", "reason_fields", "reason_of"
 MAX_TEXT_LENGTH: Final = 1000
 """The maximum number of characters retained from a peer's text."""
 
-_STATES: Final[tuple[Shown, ...]] = get_args(Shown)  # in the order of the schema's `State`
+_STATES: Final[tuple[DisplayState, ...]] = get_args(DisplayState)  # in the order of the schema's `State`
 
 
 @record(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class ProcessInfo:
     cid: Cid
     name: str
     args: tuple[str, ...]
-    state: Shown
+    state: DisplayState
     created: float
     cpu: float
     memory: int

@@ -29,7 +29,7 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-__all__ = ["Metered", "RemoteShare", "Usage", "UsageTotals"]
+__all__ = ["RemoteUsage", "ResourceCounters", "Usage", "UsageTotals"]
 
 
 @record(frozen=True, slots=True)
@@ -43,7 +43,7 @@ class UsageTotals:
     bytes: int = 0
 
 
-class Metered(Protocol):
+class ResourceCounters(Protocol):
     """The engine's resource counters for a process.
 
     Attributes:
@@ -72,7 +72,7 @@ class Usage:
     __slots__ = ("__weakref__", "_ended_ns", "_live", "_peak_memory", "bytes", "calls", "requests")
 
     def __init__(self) -> None:
-        self._live: set[Metered] = set()
+        self._live: set[ResourceCounters] = set()
         self._ended_ns = 0
         self._peak_memory = 0
         self.calls = 0
@@ -98,15 +98,15 @@ class Usage:
 
     async def refresh(self) -> None:
         """Fetch the current usage of remote processes from their nodes."""
-        shares = [process for process in self._live if isinstance(process, RemoteShare)]
+        shares = [process for process in self._live if isinstance(process, RemoteUsage)]
         await asyncio.gather(*(share.refresh() for share in shares))
 
     # --- called by the executor
-    def begun(self, process: Metered) -> None:
+    def begun(self, process: ResourceCounters) -> None:
         """Start counting a process."""
         self._live.add(process)
 
-    def ended(self, process: Metered) -> None:
+    def ended(self, process: ResourceCounters) -> None:
         """Record the final usage of a process, and drop the reference to it."""
         if process in self._live:
             # Sample the peak while this process still counts towards it.
@@ -115,13 +115,13 @@ class Usage:
             self._ended_ns += process.cpu_ns
 
 
-class RemoteShare:
+class RemoteUsage:
     """The usage of a remote process and its descendants, as last reported by its node.
 
     Args:
         usage: The accumulator to update.
-        ask: The process's method that queries the node and passes the result to `told`. It is referenced
-            weakly, so it does not keep the process alive.
+        ask: The process's method that queries the node and passes the result to `apply_totals`. It is
+            referenced weakly, so it does not keep the process alive.
     """
 
     __slots__ = ("_query", "_reported", "_usage", "cpu_ns", "memory_bytes", "size")
@@ -133,7 +133,7 @@ class RemoteShare:
         self.cpu_ns = self.memory_bytes = self.size = 0
         usage.begun(self)
 
-    def told(self, totals: UsageTotals | None) -> None:
+    def apply_totals(self, totals: UsageTotals | None) -> None:
         """Apply the totals that the node reported, unless they are invalid."""
         if totals is None or not 0 <= totals.cpu < math.inf:
             return

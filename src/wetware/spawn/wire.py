@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Executor, Limits_Fields, Session, SpawnRequest_Builder, Volume
     from wetware.wasm.limits import Limits
 
-__all__ = ["REVISION", "arguments_of", "new_request", "session_arguments"]
+__all__ = ["PROTOCOL_REVISION", "arguments_of", "new_request", "session_arguments"]
 
-REVISION: Final = 1
+PROTOCOL_REVISION: Final = 1
 """The protocol revision offered to clients and guests (`core.capnp:Session.local`)."""
 
 _OUTPUTS: Final = {

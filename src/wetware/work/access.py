@@ -10,8 +10,8 @@ from wetware.errors import LocalError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_KEYS
 from wetware.services.blobs.client import Blobs, blobs_of
-from wetware.work.core.records import WORK
-from wetware.work.core.replicas import SERVICE
+from wetware.work.core.records import WORK_PREFIX
+from wetware.work.core.replicas import SERVICE_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     _Check = Callable[[str, Mapping[str, Any]], Awaitable[str]]
 
-__all__ = ["Access", "ClientAccess", "NodeAccess", "named"]
+__all__ = ["Access", "ClientAccess", "NodeAccess", "list_queues_and_services"]
 
 T = TypeVar("T")
 
@@ -39,7 +39,7 @@ class Access(Protocol):
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         """Run a request against the blobs of a node."""
 
-    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+    async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         """Return why the connected node would refuse work with these arguments, or "" if it would not."""
 
 
@@ -55,7 +55,7 @@ class ClientAccess:
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await self._client.repeat(lambda node: request(blobs_of(node.session)))
 
-    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+    async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         from wetware.schema.accounts_capnp import Accounts
 
         checked = plain_data.encode({name: spec[name] for name in _CHECKED_ARGUMENTS if name in spec})
@@ -79,7 +79,7 @@ class NodeAccess:
         self.account = service.home.partition("/")[0]
         if not self.account:
             raise LocalError("jobs, services and functions need a cluster: open one with `Cluster(node)`")
-        self._work = Store(service.own(f"{WORK}{self.account}/"))
+        self._work = Store(service.internal_handle(f"{WORK_PREFIX}{self.account}/"))
         self._blobs = blobs
         self._check = check
 
@@ -89,11 +89,11 @@ class NodeAccess:
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await request(self._blobs)
 
-    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+    async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         return "" if self._check is None else await self._check(self.account, spec)
 
 
-async def named(work: Store) -> tuple[list[str], list[str]]:
+async def list_queues_and_services(work: Store) -> tuple[list[str], list[str]]:
     """Return the names of an account's queues and the names of its services."""
     found: list[str] = []
     after = ""
@@ -102,6 +102,6 @@ async def named(work: Store) -> tuple[list[str], list[str]]:
         after = f"{found[-1]}/\U0010ffff"  # skips the remaining records of this name
     services = set[str]()
     for first in range(0, len(found), MAX_KEYS):
-        keys = [f"{name}/{SERVICE}" for name in found[first : first + MAX_KEYS]]
+        keys = [f"{name}/{SERVICE_KEY}" for name in found[first : first + MAX_KEYS]]
         services |= {item.key.partition("/")[0] for item in (await work.capability.get(keys=keys)).items}
     return [name for name in found if name not in services], sorted(services)

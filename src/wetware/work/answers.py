@@ -12,7 +12,14 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.kv.core.transaction import MAX_KEYS
-from wetware.work.core.functions import ANSWER, EARLY, FUNCTION, Function, Wait, wait_number
+from wetware.work.core.functions import (
+    ANSWER_PREFIX,
+    EARLY_ANSWER_PREFIX,
+    FUNCTION_PREFIX,
+    Function,
+    Wait,
+    wait_number,
+)
 
 if TYPE_CHECKING:
     from wetware.kv.client import Store
@@ -38,12 +45,12 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
     start, _, number = rest.rpartition("/")
     if not wait_number(number):
         return False
-    key = f"{ANSWER}{name}/{number}"
-    while (found := await store.get(f"{FUNCTION}{name}")) is not None:
+    key = f"{ANSWER_PREFIX}{name}/{number}"
+    while (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is not None:
         function = Function.read(found.value)
         if start not in ("", function.start_id):
             return False
-        early = f"{EARLY}{name}/{function.start_id}/{number}"
+        early = f"{EARLY_ANSWER_PREFIX}{name}/{function.start_id}/{number}"
         wait = function.asks.get(number)
         if wait is None and (as_person or not _is_future_wait(function, int(number))):
             return False

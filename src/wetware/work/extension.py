@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.kv.client import Store
     from wetware.kv.extension import KvExtension
-    from wetware.leashes.approvals.question import Source
+    from wetware.leashes.approvals.question import ApprovalSource
     from wetware.sandbox.extension import SandboxExtension
     from wetware.work.monitor.follower import IndexFollower
     from wetware.work.node.accounts import WorkAccounts
     from wetware.work.node.admission import Admission
-    from wetware.work.node.secret_store import KeptSecrets
+    from wetware.work.node.secret_store import SecretStore
 
 __all__ = ["WorkExtension"]
 
@@ -49,12 +49,12 @@ class WorkExtension(Extension):
         self._admission: Admission | None = None  # while the worker runs
 
     @cached_property
-    def secrets(self) -> KeptSecrets:
+    def secrets(self) -> SecretStore:
         """The secrets of all accounts."""
-        from wetware.work.node.secret_store import KeptSecrets
+        from wetware.work.node.secret_store import SecretStore
 
         store = self._kv.store
-        return KeptSecrets(store.service, self._guests.blobs, store.blobs.forget_everywhere)
+        return SecretStore(store.service, self._guests.blobs, store.blobs.forget_everywhere)
 
     @cached_property
     def follower(self) -> IndexFollower:
@@ -75,27 +75,31 @@ class WorkExtension(Extension):
         peer = PeerId.parse(account)
         grant = self._cluster.policy.grant_of(peer)
         # A leash on the account's blobs must not be bypassed.
-        blobs = None if grant is None or "blobs" in grant.leashes else self._guests.blobs.granted(peer, grant)
+        blobs = (
+            None
+            if grant is None or "blobs" in grant.leashes
+            else self._guests.blobs.handle_for_grant(peer, grant)
+        )
         return self._accounts.records(peer), blobs
 
-    def approval_requests(self, account: PeerId) -> Source:
+    def approval_requests(self, account: PeerId) -> ApprovalSource:
         """Return the approval requests of durable functions that an account may see."""
         from wetware.work.function_questions import FunctionQuestions
 
         return FunctionQuestions.for_account(self._records, self._cluster.policy, account)
 
-    async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
+    async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse an account's work with these arguments, or "" if it would not."""
         from wetware.work.node.admission import Admission
 
-        reason = await (self._admission or Admission(self._accounts)).refusal(account, spec)
+        reason = await (self._admission or Admission(self._accounts)).refusal_reason(account, spec)
         return reason and f"node {self._cluster.heartbeat().peer}: {reason}"
 
     def _records(self) -> Store | None:
         from wetware.kv.client import Store
 
         store = self._kv.store
-        return Store(store.service.own("")) if store.exists else None
+        return Store(store.service.internal_handle("")) if store.exists else None
 
     async def open(self, cluster: ClusterContext) -> None:
         from wetware.work.node.accounts import WorkAccounts
@@ -109,7 +113,7 @@ class WorkExtension(Extension):
     def capabilities(self, account: PeerId, grant: Grant, *, introduced: bool) -> Mapping[str, Server]:
         makers: dict[str, Callable[[PeerId], Server]] = {
             "jobs": self._accounts.records,
-            "secrets": self.secrets.of,
+            "secrets": self.secrets.for_account,
         }
         return {name: make(account) for name, make in makers.items() if name in grant}
 
@@ -141,18 +145,18 @@ class WorkExtension(Extension):
         while not store.exists:  # noqa: ASYNC110 - there is no event for it, and a read would create a store
             await asyncio.sleep(STORE_POLL_INTERVAL_SECONDS)
         from wetware.work.node.admission import Admission
-        from wetware.work.node.runners import do_work
+        from wetware.work.node.runners import run_worker
 
         admission = self._admission = Admission(self._accounts)
         try:
-            await do_work(
+            await run_worker(
                 store.service, self._accounts, self._cluster.heartbeat, admission, self._sandbox.sessions
             )
         finally:
             self._admission = None
 
     def policy_changed(self, previous: Policy) -> None:
-        self._guests.task(self._accounts.reload_limits())
+        self._guests.create_task(self._accounts.reload_limits())
 
     def keys_changed(self, keys: KeyRing) -> None:
         self.secrets.use_ring(keys)

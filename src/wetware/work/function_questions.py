@@ -13,8 +13,8 @@ from wetware.errors import LocalError
 from wetware.kv.core.transaction import CompactedError
 from wetware.leashes.approvals.question import Question
 from wetware.work.answers import store_answer
-from wetware.work.core.functions import ANSWER, FUNCTION, Function, functions_of, waits_in
-from wetware.work.core.records import WORK, Place
+from wetware.work.core.functions import ANSWER_PREFIX, FUNCTION_PREFIX, Function, functions_prefix, open_waits
+from wetware.work.core.records import WORK_PREFIX, RecordKey
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Sequence
@@ -98,9 +98,11 @@ class FunctionQuestions:
         since = await store.revision()
         try:
             while True:
-                events, since = await store.changes(WORK, since)
-                places = [Place.of(event.key) for event in events]
-                if any(place is not None and place.kind in (FUNCTION, ANSWER) for place in places):
+                events, since = await store.changes(WORK_PREFIX, since)
+                places = [RecordKey.parse(event.key) for event in events]
+                if any(
+                    place is not None and place.kind in (FUNCTION_PREFIX, ANSWER_PREFIX) for place in places
+                ):
                     return
         except CompactedError:
             return
@@ -112,19 +114,21 @@ class FunctionQuestions:
         while store is not None:
             # Skip the remaining records of the previous account.
             page = await store.capability.list(
-                prefix=WORK, after=f"{WORK}{account}/\U0010ffff" if account else "", limit=1
+                prefix=WORK_PREFIX, after=f"{WORK_PREFIX}{account}/\U0010ffff" if account else "", limit=1
             )
             if not page.items:
                 return
             account = page.items[0].key.split("/")[1]
             if not self._includes(account):
                 continue
-            own = store.narrowed(functions_of(account))
-            answered = {item.key.removeprefix(ANSWER) async for item in own.items(ANSWER)}
-            async for item in own.items(FUNCTION):
-                place = Place(functions_of(account), FUNCTION, item.key.removeprefix(FUNCTION))
+            own = store.narrowed(functions_prefix(account))
+            answered = {item.key.removeprefix(ANSWER_PREFIX) async for item in own.items(ANSWER_PREFIX)}
+            async for item in own.items(FUNCTION_PREFIX):
+                place = RecordKey(
+                    functions_prefix(account), FUNCTION_PREFIX, item.key.removeprefix(FUNCTION_PREFIX)
+                )
                 try:
-                    waits = waits_in(place, Function.read(item.value))
+                    waits = open_waits(place, Function.read(item.value))
                 except LocalError:  # it is damaged, or from a later version
                     continue
                 for wait in waits:

@@ -38,22 +38,22 @@ from wetware.sandbox.source_text import reject_file_name
 from wetware.spawn.host_objects import exported
 from wetware.work.answers import remove_all, store_answer
 from wetware.work.core.functions import (
-    ANSWER,
-    ATTEMPTS,
+    ANSWER_PREFIX,
+    ATTEMPTS_PREFIX,
     BUILT_IN_NAMES,
-    CANCEL,
-    DIGEST,
-    EARLY,
-    ENDED,
-    FUNCTION,
-    FUNCTIONS,
-    GIVEN,
-    REGISTERED,
-    RUNTIME,
-    STATE,
-    Ended,
+    CANCEL_PREFIX,
+    DEFINITION_PREFIX,
+    DIGEST_PREFIX,
+    EARLY_ANSWER_PREFIX,
+    FUNCTION_PREFIX,
+    FUNCTIONS_QUEUE,
+    REGISTERED_PREFIX,
+    RESULT_PREFIX,
+    RUNTIME_VERSION,
+    STATE_PREFIX,
     Function,
-    Given,
+    FunctionDefinition,
+    FunctionOutcome,
     State,
 )
 from wetware.work.core.records import needs_newer_node
@@ -61,7 +61,7 @@ from wetware.work.guest_objects import FunctionsObject
 from wetware.work.jobs import JobResult
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack, unpack
-from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
+from wetware.work.stored_spec import CommonWorkSpec, blobs_in, stored_spec
 from wetware.work.trace_links import trace_submission
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.wasm.limits import Limits
     from wetware.work.access import Access
-    from wetware.work.core.waiting import Waiting
+    from wetware.work.core.waiting import WaitingReason
 
 __all__ = ["FunctionSpec", "FunctionState", "Functions"]
 
@@ -86,7 +86,7 @@ MAX_NAME_LENGTH: Final = 100
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class FunctionSpec(NamedSpec, total=False):
+class FunctionSpec(CommonWorkSpec, total=False):
     """The inputs, rights and limits of a function.
 
     Attributes:
@@ -132,12 +132,12 @@ class FunctionState:
 
 
 class _Results(QueueRecords):
-    _tasks = FUNCTION
-    _results = ENDED
-    _attempts = ATTEMPTS
+    _tasks = FUNCTION_PREFIX
+    _results = RESULT_PREFIX
+    _attempts = ATTEMPTS_PREFIX
 
     async def _load_result(self, key: str, version: int, content: bytes) -> JobResult:
-        return await super()._load_result(key, version, Ended.read(content).result)
+        return await super()._load_result(key, version, FunctionOutcome.read(content).result)
 
 
 class Functions:
@@ -149,7 +149,7 @@ class Functions:
 
     def __init__(self, access: Access) -> None:
         self._access = access
-        self._queue = _Results(access, FUNCTIONS)
+        self._queue = _Results(access, FUNCTIONS_QUEUE)
 
     @property
     def capability(self) -> Server:
@@ -157,7 +157,7 @@ class Functions:
         return exported(FunctionsObject(self))
 
     async def _request(self, request: Callable[[Store], Awaitable[T]]) -> T:
-        return await self._access.work(lambda work: request(work.narrowed(f"{FUNCTIONS}/")))
+        return await self._access.work(lambda work: request(work.narrowed(f"{FUNCTIONS_QUEUE}/")))
 
     async def start(
         self,
@@ -189,31 +189,37 @@ class Functions:
 
     async def start_registered(self, function: str, *arguments: Any, name: str = "") -> str:
         """Start a registered function. Unlike `start`, this never treats `function` as source code."""
-        key = f"{REGISTERED}{function}"
+        key = f"{REGISTERED_PREFIX}{function}"
         valid = function.isidentifier() and len(function) <= MAX_NAME_LENGTH
         if not valid or (found := await self._request(lambda store: store.get(key))) is None:
             raise LocalError(
                 f"no function is registered as {function[:MAX_NAME_LENGTH]!r}: see `functions.register`"
             )
-        return await self._start(replace(Given.read(found.value), arguments=list(arguments)), name)
+        return await self._start(
+            replace(FunctionDefinition.read(found.value), arguments=list(arguments)), name
+        )
 
-    async def _start(self, given: Given, name: str) -> str:
+    async def _start(self, given: FunctionDefinition, name: str) -> str:
         name = name or f"{given.name[: MAX_NAME_LENGTH - 9]}-{secrets.token_hex(4)}"
         _check_name(name)
         content = _encode_definition(given)
-        self._queue.warn(await self._access.refusal(given.spec))
+        self._queue.warn(await self._access.refusal_reason(given.spec))
         task = Function(started=time.time(), named=needs_newer_node(given.spec))
         if "grants" in given.spec or _NEW_RUNTIME_PATTERN.search(given.source):
-            task = replace(task, runtime=RUNTIME, unique=True)  # an older node would fail it
+            task = replace(task, runtime=RUNTIME_VERSION, unique=True)  # an older node would fail it
         digest = blake2b(content, digest_size=32).digest()
-        absent = {f"{kind}{name}": 0 for kind in (FUNCTION, GIVEN, ENDED)}
-        put = {f"{FUNCTION}{name}": task.content(), f"{GIVEN}{name}": content, f"{DIGEST}{name}": digest}
-        with trace_submission(FUNCTIONS, ATTEMPTS, [name]) as links:
+        absent = {f"{kind}{name}": 0 for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, RESULT_PREFIX)}
+        put = {
+            f"{FUNCTION_PREFIX}{name}": task.content(),
+            f"{DEFINITION_PREFIX}{name}": content,
+            f"{DIGEST_PREFIX}{name}": digest,
+        }
+        with trace_submission(FUNCTIONS_QUEUE, ATTEMPTS_PREFIX, [name]) as links:
             write = partial(Store.commit, expect=absent, put=put | links, blobs=blobs_in(given.spec))
             outcome = await self._request(write)
         if outcome or any(item.value == content for item in outcome.found):
             return name
-        stored = await self._request(lambda store: store.get(f"{DIGEST}{name}"))
+        stored = await self._request(lambda store: store.get(f"{DIGEST_PREFIX}{name}"))
         if stored is None or stored.value != digest:
             raise LocalError(
                 f"function {name!r} was started with other source, arguments or settings: "
@@ -239,19 +245,19 @@ class Functions:
             raise LocalError(
                 f"invalid name {name!r}: use an identifier of up to {MAX_NAME_LENGTH} characters"
             )
-        put = {f"{REGISTERED}{name}": _encode_definition(given)}
-        self._queue.warn(await self._access.refusal(given.spec))
+        put = {f"{REGISTERED_PREFIX}{name}": _encode_definition(given)}
+        self._queue.warn(await self._access.refusal_reason(given.spec))
         await self._request(partial(Store.commit, put=put, blobs=blobs_in(given.spec)))
         return name
 
     async def registered(self) -> list[str]:
         """Return the names of the registered functions."""
-        return [item.key.removeprefix(REGISTERED) for item in await self._items(REGISTERED)]
+        return [item.key.removeprefix(REGISTERED_PREFIX) for item in await self._items(REGISTERED_PREFIX)]
 
     async def unregister(self, name: str) -> None:
         """Remove a registration. Functions that were started from it continue."""
         _check_name(name)
-        await self._request(lambda store: store.delete(f"{REGISTERED}{name}"))
+        await self._request(lambda store: store.delete(f"{REGISTERED_PREFIX}{name}"))
 
     async def _items(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
@@ -261,16 +267,22 @@ class Functions:
 
     async def states(self) -> AsyncIterator[FunctionState]:
         """Yield the state of each function, in name order, starting with the unfinished functions."""
-        answered = {item.key for kind in (ANSWER, EARLY) for item in await self._items(kind)}
-        active = {item.key.removeprefix(FUNCTION): item.value for item in await self._items(FUNCTION)}
-        ended = {item.key.removeprefix(ENDED): item.value for item in await self._items(ENDED)}
+        answered = {
+            item.key for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX) for item in await self._items(kind)
+        }
+        active = {
+            item.key.removeprefix(FUNCTION_PREFIX): item.value for item in await self._items(FUNCTION_PREFIX)
+        }
+        ended = {
+            item.key.removeprefix(RESULT_PREFIX): item.value for item in await self._items(RESULT_PREFIX)
+        }
         reasons = await self._queue.waiting()
         for name, content in active.items():
             if name not in ended:  # else it ended between the two listings
                 yield _active_state(name, content, answered, reasons)
         for name, content in ended.items():
             try:
-                reason = unpack(Ended.read(content).result)["reason"]
+                reason = unpack(FunctionOutcome.read(content).result)["reason"]
             except (LocalError, LookupError, ValueError) as error:  # one record must not fail the listing
                 reason = Trapped(f"its result cannot be read: {error}")
             yield FunctionState(name, "done" if reason == Exited(0) else "failed", reason=reason)
@@ -289,7 +301,7 @@ class Functions:
             since = await self._request(Store.revision)
             if (found := await self.result(name)) is not None:
                 return found
-            if (record := await self._request(lambda store: store.get(f"{FUNCTION}{name}"))) is None:
+            if (record := await self._request(lambda store: store.get(f"{FUNCTION_PREFIX}{name}"))) is None:
                 if (found := await self.result(name)) is not None:
                     return found
                 raise LocalError(f"there is no function {name!r}")
@@ -299,7 +311,7 @@ class Functions:
                     warned.add(warning)
                     _log.warning("the function %r may wait forever: %s", name, warning)
             with contextlib.suppress(CompactedError):
-                await self._request(partial(Store.changes, prefix=f"{FUNCTION}{name}", since=since))
+                await self._request(partial(Store.changes, prefix=f"{FUNCTION_PREFIX}{name}", since=since))
 
     def results(self, after: int = 0, *, follow: bool = False) -> AsyncIterator[JobResult]:
         """Yield the results of all functions, like `Jobs.results`."""
@@ -312,7 +324,7 @@ class Functions:
         """
 
         async def read(store: Store) -> tuple[Item | None, Item | None]:
-            return await store.get(f"{FUNCTION}{name}"), await store.get(f"{STATE}{name}")
+            return await store.get(f"{FUNCTION_PREFIX}{name}"), await store.get(f"{STATE_PREFIX}{name}")
 
         function, item = await self._request(read)
         if function is None:
@@ -352,7 +364,9 @@ class Functions:
             await self._request(partial(_remove, name=name))
 
 
-def _build_definition(function: Callable[..., Any] | str, spec: Mapping[str, Any], method: str) -> Given:
+def _build_definition(
+    function: Callable[..., Any] | str, spec: Mapping[str, Any], method: str
+) -> FunctionDefinition:
     """Validate a function and its settings; return their record, without arguments."""
     if "secrets" in spec:
         raise LocalError(
@@ -370,10 +384,10 @@ def _build_definition(function: Callable[..., Any] | str, spec: Mapping[str, Any
     # The capabilities come last, so that the same start has the same bytes in all versions.
     if objects := stored.pop("capabilities", None):
         stored["capabilities"] = objects
-    return Given(source, called, [], stored)
+    return FunctionDefinition(source, called, [], stored)
 
 
-def _encode_definition(given: Given) -> bytes:
+def _encode_definition(given: FunctionDefinition) -> bytes:
     content = given.content()
     if len(content) > MAX_START_BYTES:
         raise LimitError(
@@ -386,7 +400,9 @@ def _encode_definition(given: Given) -> bytes:
     return content
 
 
-def _active_state(name: str, content: bytes, answered: set[str], reasons: list[Waiting]) -> FunctionState:
+def _active_state(
+    name: str, content: bytes, answered: set[str], reasons: list[WaitingReason]
+) -> FunctionState:
     try:
         task = Function.read(content)
     except LocalError as error:  # one record must not fail the listing
@@ -394,8 +410,8 @@ def _active_state(name: str, content: bytes, answered: set[str], reasons: list[W
     asks = {
         f"{task.identity(name)}/{number}": (to, what)
         for number, (to, what, _) in task.asks.items()
-        if f"{ANSWER}{name}/{number}" not in answered
-        and (to or f"{EARLY}{name}/{task.start_id}/{number}" not in answered)
+        if f"{ANSWER_PREFIX}{name}/{number}" not in answered
+        and (to or f"{EARLY_ANSWER_PREFIX}{name}/{task.start_id}/{number}" not in answered)
     }
     until = task.due if 0 < task.due < float("inf") else None
     stays = (
@@ -404,7 +420,7 @@ def _active_state(name: str, content: bytes, answered: set[str], reasons: list[W
         else tuple(
             f"a node that can start it, for {_age(each.since)} ({each})"
             for each in reasons
-            if each.covers(FUNCTION, name)
+            if each.covers(FUNCTION_PREFIX, name)
         )
     )
     state: Any = "running" if task.holder or not (task.turn or stays) else "waiting"
@@ -418,22 +434,26 @@ def _age(since: float) -> str:
 
 
 async def _cancel(store: Store, name: str) -> bool:
-    while (found := await store.get(f"{FUNCTION}{name}")) is not None:
+    while (found := await store.get(f"{FUNCTION_PREFIX}{name}")) is not None:
         task = Function.read(found.value)
-        put, delete = {f"{CANCEL}{name}/{task.start_id}": b""}, []
+        put, delete = {f"{CANCEL_PREFIX}{name}/{task.start_id}": b""}, []
         if not (task.turn or task.holder):  # it has nothing to clean up, and perhaps no node can start it
-            put = {f"{ENDED}{name}": Ended(pack(Killed(), None, begun=0), time.time()).content()}
-            delete = [found.key, f"{GIVEN}{name}"]
+            put = {
+                f"{RESULT_PREFIX}{name}": FunctionOutcome(
+                    pack(Killed(), None, begun=0), time.time()
+                ).content()
+            }
+            delete = [found.key, f"{DEFINITION_PREFIX}{name}"]
         if await store.commit(expect={found.key: found.version}, put=put, delete=delete):
             return True
     return False
 
 
 async def _remove(store: Store, name: str) -> None:
-    await store.delete(*(f"{kind}{name}" for kind in (FUNCTION, GIVEN, STATE)))
-    for kind in (ANSWER, EARLY, CANCEL):  # before the name can be used again
+    await store.delete(*(f"{kind}{name}" for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)))
+    for kind in (ANSWER_PREFIX, EARLY_ANSWER_PREFIX, CANCEL_PREFIX):  # before the name can be used again
         await remove_all(store, f"{kind}{name}/")
-    await store.delete(f"{ENDED}{name}", f"{DIGEST}{name}", f"{ATTEMPTS}{name}")
+    await store.delete(f"{RESULT_PREFIX}{name}", f"{DIGEST_PREFIX}{name}", f"{ATTEMPTS_PREFIX}{name}")
 
 
 def _check_name(name: object) -> None:

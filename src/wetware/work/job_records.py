@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError, WetwareError
 from wetware.process.reasons import Trapped
-from wetware.work.core.records import DONE, JOB, Job, Runs, Use
-from wetware.work.core.waiting import Waiting
+from wetware.work.core.records import DONE_PREFIX, JOB_PREFIX, AttemptHistory, Job, QueueConfig
+from wetware.work.core.waiting import WaitingReason
 from wetware.work.job_types import Attempt, JobResult, JobState
 from wetware.work.results import unpack
 
@@ -17,39 +17,43 @@ if TYPE_CHECKING:
 
     from wetware.kv.core.transaction import Item
 
-__all__ = ["read_attempts", "read_keep", "read_result", "read_runs", "read_state"]
+__all__ = ["read_attempt_history", "read_attempts", "read_result", "read_retention", "read_state"]
 
 
-def read_keep(use: Item | None) -> float | None:
+def read_retention(use: Item | None) -> float | None:
     """Return the `keep` setting of a queue; None if it has no readable program."""
     with contextlib.suppress(LocalError):
-        return Use.read(use.value).keep if use else None
+        return QueueConfig.read(use.value).keep if use else None
     return None
 
 
-def read_runs(item: Item | None, version: int | None = None) -> Runs:
+def read_attempt_history(item: Item | None, version: int | None = None) -> AttemptHistory:
     """Decode a job's attempt history. With `version`, ignore a history that belongs to another result.
 
     Earlier versions of wetware write a result without updating the history.
     """
     with contextlib.suppress(LocalError):
         if item is not None and version in (None, item.version):
-            return Runs.read(item.value)
-    return Runs()
+            return AttemptHistory.read(item.value)
+    return AttemptHistory()
 
 
 def read_attempts(item: Item | None, version: int | None = None) -> tuple[Attempt, ...]:
     """Return the attempts of a job; with `version`, only if they belong to that result."""
-    found = [each for each in read_runs(item, version).attempts if isinstance(each, list) and len(each) == 5]
+    found = [
+        each
+        for each in read_attempt_history(item, version).attempts
+        if isinstance(each, list) and len(each) == 5
+    ]
     return tuple(
         Attempt(number, node, start, end or None, error) for number, node, start, end, error in found
     )
 
 
-def read_state(item: Item, runs: Item | None, reasons: Iterable[Waiting]) -> JobState:
+def read_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReason]) -> JobState:
     """Return the state of a job from its record or its result. An unreadable record raises no error."""
     key = item.key.partition("/")[2]
-    if item.key.startswith(DONE):
+    if item.key.startswith(DONE_PREFIX):
         done = read_result(item.key, item.version, item.value)
         state = JobState(key, "done" if done.ok else "failed", done.begun, done.reason)
         state.attempts = read_attempts(runs, item.version)
@@ -57,11 +61,11 @@ def read_state(item: Item, runs: Item | None, reasons: Iterable[Waiting]) -> Job
     try:
         job = Job.read(item.value)
     except LocalError as error:
-        job, reasons = Job(), [Waiting(JOB, "", str(error))]
+        job, reasons = Job(), [WaitingReason(JOB_PREFIX, "", str(error))]
     state = JobState(key, "running" if job.holder else "waiting", job.begun)
     state.attempts = read_attempts(runs)[: job.begun]
     state.due = job.due if job.due >= 1 else 0.0  # smaller values only store the order of jobs
-    state.waiting = () if job.holder else tuple(each for each in reasons if each.covers(JOB, key))
+    state.waiting = () if job.holder else tuple(each for each in reasons if each.covers(JOB_PREFIX, key))
     return state
 
 

@@ -6,19 +6,19 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from wetware.sandbox.result import Result
-from wetware.work.stored_spec import NamedSpec
+from wetware.work.stored_spec import CommonWorkSpec
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from wetware.process.reasons import ExitReason
     from wetware.wasm.limits import Limits
-    from wetware.work.core.waiting import Waiting
+    from wetware.work.core.waiting import WaitingReason
 
 __all__ = ["Attempt", "JobResult", "JobSpec", "JobState"]
 
 
-class JobSpec(NamedSpec, total=False):
+class JobSpec(CommonWorkSpec, total=False):
     """The inputs, rights and limits of each job: the arguments of `run` that need no live caller.
 
     Attributes:
@@ -100,7 +100,7 @@ class JobState(_JobFields):
     """
 
     # These are not fields of the tuple, so that programs that unpack its four fields keep working.
-    waiting: tuple[Waiting, ...] = ()
+    waiting: tuple[WaitingReason, ...] = ()
     attempts: tuple[Attempt, ...] = ()
     due: float = 0.0
 

@@ -35,23 +35,23 @@ from wetware.services.blobs.client import Blobs
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.host_objects import exported
 from wetware.work.core.records import (
-    DONE,
-    JOB,
-    OLD,
-    PROGRAM,
-    RUNS,
-    TURN,
-    USE,
+    ATTEMPT_HISTORY_PREFIX,
+    DONE_PREFIX,
+    EXPIRY_PREFIX,
+    JOB_PREFIX,
+    PROGRAM_KEY,
+    QUEUE_CLAIM_KEY,
+    QUEUE_CONFIG_KEY,
+    AttemptHistory,
     Job,
-    Runs,
+    QueueConfig,
     Task,
-    Use,
     needs_newer_node,
 )
-from wetware.work.core.records import ITEM as ITEM_BLOB
-from wetware.work.core.replicas import SERVICE
-from wetware.work.core.timetable import EVERY, Times, begin, standard_cron
-from wetware.work.core.waiting import Waiting
+from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
+from wetware.work.core.replicas import SERVICE_KEY
+from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable, standard_cron, start_timetable
+from wetware.work.core.waiting import WaitingReason
 from wetware.work.guest_objects import QueueObject
 from wetware.work.job_checks import (
     check_integer,
@@ -64,7 +64,13 @@ from wetware.work.job_checks import (
     validate_files,
     validate_items,
 )
-from wetware.work.job_records import read_attempts, read_keep, read_result, read_runs, read_state
+from wetware.work.job_records import (
+    read_attempt_history,
+    read_attempts,
+    read_result,
+    read_retention,
+    read_state,
+)
 from wetware.work.job_types import Attempt, JobResult, JobSpec, JobState
 from wetware.work.queue_records import QueueRecords
 from wetware.work.results import pack
@@ -93,7 +99,7 @@ _BATCH_SIZE: Final = MAX_KEYS // 4
 _ORDER_STEP_SECONDS: Final = 1e-6
 """The offset between the due times of jobs that are added together. It preserves their order."""
 _TIMESTAMP_LENGTH: Final = len(" 2026-12-23T03:00:00Z")
-_JOB_RECORD_KINDS: Final = (JOB, DONE, OLD, ITEM_BLOB, RUNS)
+_JOB_RECORD_KINDS: Final = (JOB_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, ITEM_BLOB, ATTEMPT_HISTORY_PREFIX)
 
 _log: Final = logging.getLogger("wetware.jobs")
 
@@ -155,7 +161,7 @@ class Jobs(QueueRecords):
             check_integer("concurrency", concurrency, 1)
         validate_files(stored.get("files") or {})
         source, suffix = await source_of(program, stored)
-        use = Use(
+        use = QueueConfig(
             source,
             suffix,
             stored,
@@ -168,39 +174,48 @@ class Jobs(QueueRecords):
         )
         content = use.content()
         check_size("the program of a queue", content, MAX_PROGRAM_BYTES)
-        before = await self._get(USE, PROGRAM)
+        before = await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY)
         self._program_just_set = True
-        self.warn(await self._access.refusal(stored))
+        self.warn(await self._access.refusal_reason(stored))
         if [item.value for item in before.values()] == [content]:
             return
-        other = PROGRAM if use.kind == USE else USE
+        other = PROGRAM_KEY if use.kind == QUEUE_CONFIG_KEY else QUEUE_CONFIG_KEY
         # Update the results first: if this call is interrupted, a retry still finds the old setting and
         # finishes the work.
-        if use.keep != next((read_keep(item) for item in before.values()), None):
+        if use.keep != next((read_retention(item) for item in before.values()), None):
             await self._set_expiry(use.keep)
         change = partial(
-            Store.commit, expect={SERVICE: 0}, put={use.kind: content}, delete=[other], blobs=blobs_in(stored)
+            Store.commit,
+            expect={SERVICE_KEY: 0},
+            put={use.kind: content},
+            delete=[other],
+            blobs=blobs_in(stored),
         )
-        if not await self._ask(change):
+        if not await self._send_request(change):
             raise LocalError(f"{self.name!r} is the name of a service: choose another name for the queue")
 
     async def _set_expiry(self, keep: float) -> None:
         """Make each stored result expire `keep` seconds after its job ended. 0 disables expiry."""
         if not keep:
-            await self._delete([item.key for item in await self._items(OLD)])
+            await self._delete([item.key for item in await self._items(EXPIRY_PREFIX)])
             return
-        runs, done = await self._by_key(RUNS), list((await self._by_key(DONE)).items())
+        runs, done = (
+            await self._by_key(ATTEMPT_HISTORY_PREFIX),
+            list((await self._by_key(DONE_PREFIX)).items()),
+        )
         for first in range(0, len(done), _BATCH_SIZE):
             batch = dict(done[first : first + _BATCH_SIZE])
             while batch:
                 put = {}
                 for key, item in batch.items():
                     ends = [attempt.ended for attempt in read_attempts(runs.get(key), item.version)]
-                    put[f"{OLD}{key}"] = Task(due=((ends and ends[-1]) or time.time()) + keep).content()
+                    put[f"{EXPIRY_PREFIX}{key}"] = Task(
+                        due=((ends and ends[-1]) or time.time()) + keep
+                    ).content()
                 expect = {item.key: item.version for item in batch.values()}
-                if outcome := await self._ask(partial(Store.commit, expect=expect, put=put)):
+                if outcome := await self._send_request(partial(Store.commit, expect=expect, put=put)):
                     break
-                batch = {item.key.removeprefix(DONE): item for item in outcome.found}
+                batch = {item.key.removeprefix(DONE_PREFIX): item for item in outcome.found}
 
     async def add(
         self,
@@ -278,24 +293,26 @@ class Jobs(QueueRecords):
             job = replace(job, item=None, large=await stored(job.item))
         if files:
             job = replace(job, files=await stored(files))
-        return int(await self._put_job(key, job, {f"{JOB}{key}": 0, f"{DONE}{key}": 0}, []))
+        return int(await self._put_job(key, job, {f"{JOB_PREFIX}{key}": 0, f"{DONE_PREFIX}{key}": 0}, []))
 
     async def _put_job(self, key: str, job: Job, expect: dict[str, int], delete: list[str]) -> bool:
-        put, blobs = {f"{JOB}{key}": job.content()}, [cid for cid in (job.large, job.files) if cid]
+        put, blobs = {f"{JOB_PREFIX}{key}": job.content()}, [cid for cid in (job.large, job.files) if cid]
         if blobs:  # the job's own record is rewritten at each claim, which would release its blobs
             put[f"{ITEM_BLOB}{key}"] = blobs[0].encode()
-        with trace_submission(self.name, RUNS, [key]) as links:
+        with trace_submission(self.name, ATTEMPT_HISTORY_PREFIX, [key]) as links:
             put, delete = put | links, [each for each in delete if each not in links]
             return bool(
-                await self._ask(partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs))
+                await self._send_request(
+                    partial(Store.commit, expect=expect, put=put, delete=delete, blobs=blobs)
+                )
             )
 
     async def _add(self, contents: dict[str, bytes]) -> int:
         while contents:
-            absent = {f"{kind}{key}": 0 for key in contents for kind in (JOB, DONE)}
-            puts = {f"{JOB}{key}": content for key, content in contents.items()}
-            with trace_submission(self.name, RUNS, contents) as links:
-                outcome = await self._ask(partial(Store.commit, expect=absent, put=puts | links))
+            absent = {f"{kind}{key}": 0 for key in contents for kind in (JOB_PREFIX, DONE_PREFIX)}
+            puts = {f"{JOB_PREFIX}{key}": content for key, content in contents.items()}
+            with trace_submission(self.name, ATTEMPT_HISTORY_PREFIX, contents) as links:
+                outcome = await self._send_request(partial(Store.commit, expect=absent, put=puts | links))
             if outcome:
                 break
             known = {item.key.partition("/")[2] for item in outcome.found}
@@ -305,29 +322,33 @@ class Jobs(QueueRecords):
     async def states(self) -> AsyncIterator[JobState]:
         """Yield the state of each job once, by key, starting with the unfinished jobs."""
         # Jobs are listed before results, so that one that ends meanwhile is in both lists, not in neither.
-        jobs, results, runs = await self._by_key(JOB), await self._by_key(DONE), await self._by_key(RUNS)
+        jobs, results, runs = (
+            await self._by_key(JOB_PREFIX),
+            await self._by_key(DONE_PREFIX),
+            await self._by_key(ATTEMPT_HISTORY_PREFIX),
+        )
         reasons = await self._waiting_reasons() if jobs else []
         for key, item in (*(each for each in jobs.items() if each[0] not in results), *results.items()):
             yield read_state(item, runs.get(key), reasons)
 
     async def state(self, key: str) -> JobState | None:
         """Return the state of a job; None if there is no such job."""
-        found = await self._get(f"{JOB}{key}", f"{DONE}{key}", f"{RUNS}{key}")
-        item = found.get(f"{DONE}{key}") or found.get(f"{JOB}{key}")
+        found = await self._get(f"{JOB_PREFIX}{key}", f"{DONE_PREFIX}{key}", f"{ATTEMPT_HISTORY_PREFIX}{key}")
+        item = found.get(f"{DONE_PREFIX}{key}") or found.get(f"{JOB_PREFIX}{key}")
         return (
             None
             if item is None
-            else read_state(item, found.get(f"{RUNS}{key}"), await self._waiting_reasons())
+            else read_state(item, found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"), await self._waiting_reasons())
         )
 
     async def has_program(self) -> bool:
         """Return whether `use` has set a program. Until then, jobs wait."""
-        return bool(await self._get(USE, PROGRAM))
+        return bool(await self._get(QUEUE_CONFIG_KEY, PROGRAM_KEY))
 
-    async def _waiting_reasons(self) -> list[Waiting]:
+    async def _waiting_reasons(self) -> list[WaitingReason]:
         if await self.has_program():
             return await self.waiting()
-        return [Waiting(JOB, "", "the queue has no program: set one with `use`")]
+        return [WaitingReason(JOB_PREFIX, "", "the queue has no program: set one with `use`")]
 
     async def retry(self, *keys: str) -> int:
         """Requeue failed jobs with their original priority and files, and return how many were requeued.
@@ -335,16 +356,16 @@ class Jobs(QueueRecords):
         Args:
             *keys: the keys of the jobs; by default, all failed jobs.
         """
-        wanted, again, runs = set(distinct_keys(keys)), 0, await self._by_key(RUNS)
-        for key, item in (await self._by_key(DONE)).items():
+        wanted, again, runs = set(distinct_keys(keys)), 0, await self._by_key(ATTEMPT_HISTORY_PREFIX)
+        for key, item in (await self._by_key(DONE_PREFIX)).items():
             if (not wanted or key in wanted) and not (
                 done := read_result(item.key, item.version, item.value)
             ).ok:
-                before = read_runs(runs.get(key), item.version)
+                before = read_attempt_history(runs.get(key), item.version)
                 job = Job(item=done.item, priority=before.priority, files=before.files)
                 if isinstance(done.item, BlobCid):
                     job = replace(job, item=None, large=str(done.item))
-                gone = [f"{kind}{key}" for kind in (DONE, OLD, RUNS)]
+                gone = [f"{kind}{key}" for kind in (DONE_PREFIX, EXPIRY_PREFIX, ATTEMPT_HISTORY_PREFIX)]
                 again += await self._put_job(key, job, {item.key: item.version}, gone)
         return again
 
@@ -353,24 +374,26 @@ class Jobs(QueueRecords):
         return sum([await self._cancel(key) for key in distinct_keys(keys)])
 
     async def _cancel(self, key: str) -> bool:
-        while item := (found := await self._get(f"{JOB}{key}", f"{RUNS}{key}", USE, PROGRAM)).get(
-            f"{JOB}{key}"
-        ):
+        while item := (
+            found := await self._get(
+                f"{JOB_PREFIX}{key}", f"{ATTEMPT_HISTORY_PREFIX}{key}", QUEUE_CONFIG_KEY, PROGRAM_KEY
+            )
+        ).get(f"{JOB_PREFIX}{key}"):
             job = Job.read(item.value)
             attempts = [
                 [*each[:3], each.ended or time.time(), each.error or "cancelled"]
-                for each in read_attempts(found.get(f"{RUNS}{key}"))[: job.begun]
+                for each in read_attempts(found.get(f"{ATTEMPT_HISTORY_PREFIX}{key}"))[: job.begun]
             ]
             put = {
-                f"{RUNS}{key}": Runs(attempts, job.priority, job.files).content(),
-                f"{DONE}{key}": pack(
+                f"{ATTEMPT_HISTORY_PREFIX}{key}": AttemptHistory(attempts, job.priority, job.files).content(),
+                f"{DONE_PREFIX}{key}": pack(
                     Killed(), BlobCid.parse(job.large) if job.large else job.item, begun=job.begun
                 ),
             }
-            if keep := read_keep(found.get(USE) or found.get(PROGRAM)):
-                put[f"{OLD}{key}"] = Task(due=time.time() + keep).content()
+            if keep := read_retention(found.get(QUEUE_CONFIG_KEY) or found.get(PROGRAM_KEY)):
+                put[f"{EXPIRY_PREFIX}{key}"] = Task(due=time.time() + keep).content()
             blobs, gone = [cid for cid in (job.large, job.files) if cid], [item.key, f"{ITEM_BLOB}{key}"]
-            if await self._ask(
+            if await self._send_request(
                 partial(Store.commit, expect={item.key: item.version}, put=put, delete=gone, blobs=blobs)
             ):
                 return True
@@ -409,34 +432,36 @@ class Jobs(QueueRecords):
         zone_name: Any = getattr(zone, "key", zone)
         check_types(str, cron=cron, zone=zone_name)
         seconds = 0.0 if every is None else seconds_of(every)
-        wanted = Times(every=seconds, cron=standard_cron(cron), zone=zone_name, item=item, priority=priority)
-        times = begin(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
+        wanted = Timetable(
+            every=seconds, cron=standard_cron(cron), zone=zone_name, item=item, priority=priority
+        )
+        times = start_timetable(replace(wanted, skip_if_running=bool(skip_if_running)), time.time())
         check_size(f"the item of {key!r}", times.content(), MAX_INLINE_ITEM_BYTES)
-        at = f"{EVERY}{key}"
+        at = f"{SCHEDULE_PREFIX}{key}"
         while True:
             found = (await self._get(at)).get(at)
             content = times.content()
             with contextlib.suppress(LocalError):  # a record that cannot be read is replaced
-                content = times.continuing(Times.read(found.value)).content() if found else content
+                content = times.carry_over_from(Timetable.read(found.value)).content() if found else content
             if found and found.value == content:
                 return
             expect = {at: found.version if found else 0}
-            if await self._ask(partial(Store.commit, expect=expect, put={at: content})):
+            if await self._send_request(partial(Store.commit, expect=expect, put={at: content})):
                 return
 
-    async def schedules(self) -> dict[str, Times]:
+    async def schedules(self) -> dict[str, Timetable]:
         """Return the schedules, by key; `due` is the next time of each, in seconds since the epoch."""
         found = {}
-        for key, item in (await self._by_key(EVERY)).items():
+        for key, item in (await self._by_key(SCHEDULE_PREFIX)).items():
             try:
-                found[key] = Times.read(item.value)
+                found[key] = Timetable.read(item.value)
             except LocalError as error:
                 _log.warning("cannot read the schedule %r of %r: %s", key, self.name, error)
         return found
 
     async def unschedule(self, *keys: str) -> None:
         """Remove schedules. Jobs that the schedules have already added are not removed."""
-        await self._delete([f"{EVERY}{key}" for key in distinct_keys(keys)])
+        await self._delete([f"{SCHEDULE_PREFIX}{key}" for key in distinct_keys(keys)])
 
     async def remove(self, *keys: str) -> None:
         """Remove jobs and their results. A running job is stopped."""
@@ -444,15 +469,15 @@ class Jobs(QueueRecords):
 
     async def clear(self) -> None:
         """Remove the queue: its program, schedules, jobs and results. A service of the same name stays."""
-        await self._ask(lambda store: store.delete(USE, PROGRAM, TURN))
-        for kind in (EVERY, *_JOB_RECORD_KINDS):
+        await self._send_request(lambda store: store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY, QUEUE_CLAIM_KEY))
+        for kind in (SCHEDULE_PREFIX, *_JOB_RECORD_KINDS):
             await self._delete([item.key for item in await self._items(kind)])
 
     async def _delete(self, keys: list[str]) -> None:
         # keeps the records of one job in one transaction
         step = _BATCH_SIZE * 3 // len(_JOB_RECORD_KINDS) * len(_JOB_RECORD_KINDS)
         for first in range(0, len(keys), step):
-            await self._ask(partial(_delete, keys[first : first + step]))
+            await self._send_request(partial(_delete, keys[first : first + step]))
 
 
 async def _delete(keys: list[str], store: Store) -> None:

@@ -13,8 +13,8 @@ from wetware.base import plain_data
 from wetware.errors import LocalError
 from wetware.kv.client import Store, item_of
 from wetware.kv.core.transaction import CompactedError, Item
-from wetware.work.core.records import DONE, JOB, RUNS
-from wetware.work.core.waiting import WAITING, Waiting
+from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
+from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
 from wetware.work.job_records import read_attempts, read_result
 from wetware.work.node.names import content_of
 from wetware.work.results import unpack
@@ -46,23 +46,23 @@ class QueueRecords:
     """
 
     # The key prefixes of unfinished tasks, results and attempts. Durable functions override them.
-    _tasks: ClassVar[str] = JOB
-    _results: ClassVar[str] = DONE
-    _attempts: ClassVar[str] = RUNS
+    _tasks: ClassVar[str] = JOB_PREFIX
+    _results: ClassVar[str] = DONE_PREFIX
+    _attempts: ClassVar[str] = ATTEMPT_HISTORY_PREFIX
 
     def __init__(self, access: Access, name: str) -> None:
         self.name = name
         self._access = access
         self._warned: set[str] = set()
 
-    async def _ask(self, request: Callable[[Store], Awaitable[T]]) -> T:
+    async def _send_request(self, request: Callable[[Store], Awaitable[T]]) -> T:
         return await self._access.work(lambda work: request(work.narrowed(f"{self.name}/")))
 
     async def _items(self, prefix: str) -> list[Item]:
         async def listed(store: Store) -> list[Item]:
             return [item async for item in store.items(prefix)]
 
-        return await self._ask(listed)
+        return await self._send_request(listed)
 
     async def _get(self, *keys: str) -> dict[str, Item]:
         """Read the given keys at a single revision, and return the existing records by key."""
@@ -70,17 +70,17 @@ class QueueRecords:
         async def get(store: Store) -> dict[str, Item]:
             return {each.key: item_of(each) for each in (await store.capability.get(keys=keys)).items}
 
-        return await self._ask(get)
+        return await self._send_request(get)
 
     async def _by_key(self, kind: str) -> dict[str, Item]:
         return {item.key.removeprefix(kind): item for item in await self._items(kind)}
 
-    async def waiting(self) -> list[Waiting]:
+    async def waiting(self) -> list[WaitingReason]:
         """Return the reasons that nodes have reported for not starting this queue's jobs or schedules."""
         found = []
-        for item in await self._items(WAITING):
+        for item in await self._items(WAITING_PREFIX):
             with contextlib.suppress(LocalError):
-                found.append(Waiting.read(item.value))
+                found.append(WaitingReason.read(item.value))
         return found
 
     async def warn_if_waiting(self) -> None:
@@ -108,12 +108,12 @@ class QueueRecords:
             follow: keep waiting when no job is left. By default, iteration ends with the last job.
         """
         while True:
-            revision = await self._ask(Store.revision)
+            revision = await self._send_request(Store.revision)
             unfinished = {item.key for item in await self._items(self._tasks)}
             # A listing is not a snapshot: it could include a new result and miss an older one, which a caller
             # that resumes from the newer version would never see. So results after `since` are left to the
             # watch.
-            since = await self._ask(Store.revision)
+            since = await self._send_request(Store.revision)
             listed = [item for item in await self._items(self._results) if after < item.version <= since]
             runs = await self._by_key(self._attempts) if listed else {}
             for item in sorted(listed, key=lambda item: item.version):
@@ -126,11 +126,13 @@ class QueueRecords:
             with contextlib.suppress(CompactedError):
                 # The last result may follow the deletion of its job, so the outer loop lists once more.
                 while unfinished or follow:
-                    events, revision = await self._ask(partial(Store.changes, prefix="", since=revision))
+                    events, revision = await self._send_request(
+                        partial(Store.changes, prefix="", since=revision)
+                    )
                     for key, value, version in events:
                         if key.startswith(self._attempts) and value is not None:  # it precedes its result
                             runs = {key.removeprefix(self._attempts): Item(key, value, version, 0)}
-                        elif key.startswith(WAITING) and value is not None:
+                        elif key.startswith(WAITING_PREFIX) and value is not None:
                             await self.warn_if_waiting()
                         elif key.startswith(self._results) and value is not None and version > since:
                             after, its_runs = version, runs.get(key.partition("/")[2])

@@ -15,7 +15,7 @@ from wetware.process.reasons import Limit
 from wetware.schema.process_capnp import ExitReason as WireReason
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.process_info import reason_fields, reason_of
-from wetware.work.core.records import FORM
+from wetware.work.core.records import RECORD_FORMAT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -28,7 +28,7 @@ __all__ = [
     "MAX_INLINE_BYTES",
     "MAX_OUTPUT_BYTES",
     "PackedResult",
-    "large_part",
+    "encode_overflow",
     "pack",
     "pack_result",
     "unpack",
@@ -61,7 +61,7 @@ def pack(
 ) -> bytes:
     """Encode a result. An oversized value or display is dropped, and the exit reason reports the limit.
 
-    `large` is the CID of the blob from `large_part`. An item that is stored as a blob is passed as a
+    `large` is the CID of the blob from `encode_overflow`. An item that is stored as a blob is passed as a
     `BlobCid`.
     """
     if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
@@ -73,7 +73,7 @@ def pack(
         blobs["large_item"] = str(item)
     return plain_data.encode(
         {
-            "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else FORM,
+            "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else RECORD_FORMAT,
             "reason": bytes(frame(WireReason.new(**reason_fields(reason)))),
             "item": None if isinstance(item, BlobCid) else item,
             **blobs,
@@ -92,7 +92,7 @@ def pack(
     )
 
 
-def large_part(
+def encode_overflow(
     value: Any, display: Sequence[Mapping[str, str | bytes]], files: Mapping[str, bytes] | None = None
 ) -> bytes:
     """Return the value, images and files as the content of a blob; empty if they fit into the record."""
@@ -124,7 +124,7 @@ async def pack_result(
     """
     reason, large = result.reason, ""
     parts: dict[str, Any] = {"value": result.value, "display": result.display, "files": dict(result.files)}
-    if part := large_part(**parts):
+    if part := encode_overflow(**parts):
         parts = {}
         try:
             large = str(await blobs().put(part, pin=False, name=name))
@@ -152,7 +152,7 @@ def unpack(content: bytes) -> dict[str, Any]:
     Raises `LocalError` for later formats.
     """
     found: dict[str, Any] = plain_data.decode(content)
-    if found.pop("form", None) not in {FORM, _FORMAT_WITH_DISPLAY, _FORMAT_WITH_BLOBS}:
+    if found.pop("form", None) not in {RECORD_FORMAT, _FORMAT_WITH_DISPLAY, _FORMAT_WITH_BLOBS}:
         raise LocalError("the result was written by a later version of wetware: upgrade to read it")
     if large_item := found.pop("large_item", ""):
         found["item"] = BlobCid.parse(large_item)

@@ -30,14 +30,22 @@ from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.serving.settings import Serve
 from wetware.spawn.host_objects import exported
-from wetware.work.access import named
+from wetware.work.access import list_queues_and_services
 from wetware.work.answers import remove_all
-from wetware.work.core.records import PROGRAM, USE, needs_newer_node
-from wetware.work.core.replicas import COPY, PLACEMENT, SERVICE, VERSION, Copy, Version, replica_of
+from wetware.work.core.records import PROGRAM_KEY, QUEUE_CONFIG_KEY, needs_newer_node
+from wetware.work.core.replicas import (
+    PLACEMENT_KEY,
+    REPLICA_PREFIX,
+    SERVICE_KEY,
+    VERSION_PREFIX,
+    Replica,
+    Version,
+    replica_of,
+)
 from wetware.work.core.replicas import Service as DesiredState
-from wetware.work.core.waiting import WAITING, Waiting
+from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
 from wetware.work.guest_objects import ServiceObject
-from wetware.work.stored_spec import NamedSpec, blobs_in, stored_spec
+from wetware.work.stored_spec import CommonWorkSpec, blobs_in, stored_spec
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
@@ -66,7 +74,7 @@ MAX_CONSECUTIVE_EXITS: Final = 3
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class ServiceSpec(NamedSpec, total=False):
+class ServiceSpec(CommonWorkSpec, total=False):
     """The inputs, rights and limits of each replica: the arguments of `spawn` that need no live caller.
 
     Attributes:
@@ -218,19 +226,19 @@ class Service:
         count = 1 if replicas is None else replicas
         _check_replicas(count)
         version, blobs = await self._version(program, where, max_surge, spec, fetch=fetch_packages)
-        while (found := await self._records()).get(SERVICE) is None:
-            if USE in found or PROGRAM in found:
+        while (found := await self._records()).get(SERVICE_KEY) is None:
+            if QUEUE_CONFIG_KEY in found or PROGRAM_KEY in found:
                 raise LocalError(f"{self.name!r} is the name of a queue: choose another name for the service")
             if len(self.name) > MAX_NAME_LENGTH or not self.name.isprintable():
                 raise LocalError(
                     f"invalid service name {self.name!r}: use up to {MAX_NAME_LENGTH} printable characters"
                 )
             put = {
-                SERVICE: DesiredState(count).content(),
-                f"{VERSION}1": version.content(),
-                **{f"{COPY}{number}": Copy().content() for number in range(count)},
+                SERVICE_KEY: DesiredState(count).content(),
+                f"{VERSION_PREFIX}1": version.content(),
+                **{f"{REPLICA_PREFIX}{number}": Replica().content() for number in range(count)},
             }
-            absent = {SERVICE: 0, USE: 0, PROGRAM: 0}
+            absent = {SERVICE_KEY: 0, QUEUE_CONFIG_KEY: 0, PROGRAM_KEY: 0}
             if await self._request(partial(Store.commit, expect=absent, put=put, blobs=blobs)):
                 self._updated_to = 0
                 return
@@ -268,7 +276,7 @@ class Service:
         def change(wished: DesiredState, found: _Records) -> _Change | None:
             current = None
             with contextlib.suppress(LocalError, KeyError):  # an update must be able to replace a damaged one
-                current = Version.read(found[f"{VERSION}{wished.version}"][0])
+                current = Version.read(found[f"{VERSION_PREFIX}{wished.version}"][0])
             new = replace(version, max_surge=current.max_surge) if keep_surge and current else version
             if not restart and Version.read(new.content()) == current:
                 return None
@@ -276,7 +284,7 @@ class Service:
             then = replace(
                 wished, version=number, latest=number, before=wished.before or wished.version, trouble=""
             )
-            return then, {f"{VERSION}{number}": new.content()}, []
+            return then, {f"{VERSION_PREFIX}{number}": new.content()}, []
 
         self._updated_to = 0
         await self._change(change, blobs)
@@ -290,10 +298,10 @@ class Service:
             if wished.copies == replicas:
                 return None
             new = {
-                f"{COPY}{number}": Copy(version=wished.version).content()
+                f"{REPLICA_PREFIX}{number}": Replica(version=wished.version).content()
                 for number in range(wished.copies, replicas)
             }
-            gone = [f"{COPY}{slot}" for slot in _slots(found) if replica_of(slot) >= replicas]
+            gone = [f"{REPLICA_PREFIX}{slot}" for slot in _slots(found) if replica_of(slot) >= replicas]
             return replace(wished, copies=replicas), new, gone
 
         await self._change(change)
@@ -301,32 +309,34 @@ class Service:
     async def remove(self) -> None:
         """Stop all replicas and delete the service. Raises `LocalError` if it does not exist."""
         found = await self._records()
-        if SERVICE not in found:
+        if SERVICE_KEY not in found:
             raise self._not_found_error()
         # Delete the service record first, so that the replicas stop even if this call is interrupted.
         await self._request(
-            lambda store: store.delete(SERVICE, *(key for key in found if key.startswith(COPY)))
+            lambda store: store.delete(SERVICE_KEY, *(key for key in found if key.startswith(REPLICA_PREFIX)))
         )
-        for prefix in (COPY, VERSION, PLACEMENT):
+        for prefix in (REPLICA_PREFIX, VERSION_PREFIX, PLACEMENT_KEY):
             await self._request(partial(remove_all, prefix=prefix))
 
     async def state(self) -> ServiceState:
         """Return the state of the service and its replicas. Raises `LocalError` if it does not exist."""
         found = await self._records()
-        if SERVICE not in found:
+        if SERVICE_KEY not in found:
             raise self._not_found_error()
-        wished = DesiredState.read(found[SERVICE][0])
+        wished = DesiredState.read(found[SERVICE_KEY][0])
         copies = [
-            _replica_state(replica_of(slot), Copy.read(value), version)
+            _replica_state(replica_of(slot), Replica.read(value), version)
             for slot, (value, version) in _slots(found).items()
         ]
         copies.sort(key=lambda copy: (copy.number, copy.version))
-        version = found.get(f"{VERSION}{wished.version}")
+        version = found.get(f"{VERSION_PREFIX}{wished.version}")
         where = () if version is None else tuple(Version.read(version[0]).where)
         waiting = []
         for key, (value, _) in found.items():
             with contextlib.suppress(LocalError):
-                waiting += [Waiting.read(value).with_time()] if key.startswith(WAITING) else []
+                waiting += (
+                    [WaitingReason.read(value).describe_with_time()] if key.startswith(WAITING_PREFIX) else []
+                )
         return ServiceState(
             self.name, wished.copies, wished.version, wished.trouble, where, tuple(copies), tuple(waiting)
         )
@@ -388,14 +398,14 @@ class Service:
         Do nothing if `change` returns None.
         """
         while True:
-            if SERVICE not in (found := await self._records()):
+            if SERVICE_KEY not in (found := await self._records()):
                 raise self._not_found_error()
-            content, revision = found[SERVICE]
+            content, revision = found[SERVICE_KEY]
             if (changed := change(DesiredState.read(content), found)) is None:
                 return
             wished, put, delete = changed
-            put = {SERVICE: wished.content(), **put}
-            write = partial(Store.commit, expect={SERVICE: revision}, put=put, delete=delete, blobs=blobs)
+            put = {SERVICE_KEY: wished.content(), **put}
+            write = partial(Store.commit, expect={SERVICE_KEY: revision}, put=put, delete=delete, blobs=blobs)
             if await self._request(write):
                 return
 
@@ -436,7 +446,7 @@ class Service:
                 )
             stored["serve"] = asdict(serve)
         source = await program_bytes(await _with_packages(program) if fetch else program)
-        if refusal := await self._access.refusal(stored):
+        if refusal := await self._access.refusal_reason(stored):
             _log.warning("the service %r has to wait or run elsewhere: %s", self.name, refusal)
         name = "program" if isinstance(program, bytes) else Path(program).name
         version = Version(b"", "", name, list(where), stored, named=needs_newer_node(stored, "capabilities"))
@@ -469,11 +479,15 @@ def _check_replicas(replicas: int) -> None:
 
 def _slots(found: _Records) -> dict[int, tuple[bytes, int]]:
     """Return the records of the replicas, by slot."""
-    slots = {key.removeprefix(COPY): record for key, record in found.items() if key.startswith(COPY)}
+    slots = {
+        key.removeprefix(REPLICA_PREFIX): record
+        for key, record in found.items()
+        if key.startswith(REPLICA_PREFIX)
+    }
     return {int(slot): record for slot, record in slots.items() if slot.isdecimal()}
 
 
-def _replica_state(number: int, copy: Copy, version: int) -> CopyState:
+def _replica_state(number: int, copy: Replica, version: int) -> CopyState:
     state: Literal["ready", "starting", "waiting", "failing"] = "failing" if copy.ends else "waiting"
     if copy.holder:
         state = "ready" if copy.ready else "starting"
@@ -496,7 +510,7 @@ def _last_output_suffix(state: ServiceState) -> str:
 async def services(access: Access) -> list[ServiceState]:
     """Return the states of an account's services."""
     states = []
-    for name in (await access.work(named))[1]:
+    for name in (await access.work(list_queues_and_services))[1]:
         with contextlib.suppress(LocalError):  # it was removed meanwhile
             states.append(await Service(access, name).state())
     return states

@@ -17,13 +17,13 @@ from wetware.wasm.limits import Limits
 from wetware.work.grant_spec import split_grants
 from wetware.work.node.secret_store import check_name
 
-__all__ = ["NamedSpec", "blobs_in", "seconds_of", "stored_spec"]
+__all__ = ["CommonWorkSpec", "blobs_in", "seconds_of", "stored_spec"]
 
 MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
 """The maximum duration, the same as for durations given as text. Listings cannot show much later dates."""
 
 
-class NamedSpec(TypedDict, total=False):
+class CommonWorkSpec(TypedDict, total=False):
     """The arguments that all kinds of work share. They hold names, which the node resolves at each start.
 
     Attributes:

@@ -10,14 +10,14 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from wetware.sandbox.tracing import traced_send, traced_task
-from wetware.work.core.records import Runs
+from wetware.work.core.records import AttemptHistory
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
     from contextlib import AbstractContextManager
 
     from wetware.sandbox.tracing import Traced
-    from wetware.work.core.records import Place
+    from wetware.work.core.records import RecordKey
 
 __all__ = ["task_span", "trace_submission"]
 
@@ -26,14 +26,14 @@ __all__ = ["task_span", "trace_submission"]
 def trace_submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[dict[str, bytes]]:
     """Trace the submission of work, and yield the trace link records to write along with it.
 
-    The yielded `Runs` records have keys with the prefix `kind`.
+    The yielded `AttemptHistory` records have keys with the prefix `kind`.
     """
     with traced_send(queue, len(keys)) as traceparent:
-        link = Runs(trace=traceparent).content() if traceparent else b""
+        link = AttemptHistory(trace=traceparent).content() if traceparent else b""
         yield {f"{kind}{key}": link for key in keys} if link else {}
 
 
-def task_span(place: Place, runs: Runs) -> AbstractContextManager[Traced | None]:
+def task_span(place: RecordKey, runs: AttemptHistory) -> AbstractContextManager[Traced | None]:
     """Return the span of the attempt or turn that is the last one in `runs`."""
     number = runs.attempts[-1][0] if runs.attempts else 1
     return traced_task(place.name, runs.trace, {"messaging.message.id": place.key, "wetware.attempt": number})

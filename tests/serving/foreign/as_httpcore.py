@@ -37,7 +37,7 @@ class HttpConnection:
         return self
 
     async def __aexit__(self, *_error):
-        self._ours.cut()
+        self._ours.abort()
 
     async def request(self, method, url, headers=None):
         async with self.stream(method, url, headers) as response:
@@ -70,12 +70,12 @@ class HttpConnection:
         except (RemoteError, BrokenError) as error:
             raise httpcore.RemoteProtocolError(str(error)) from None
         except LocalError as error:
-            self._ours.cut()
+            self._ours.abort()
             raise httpcore.LocalProtocolError(str(error)) from None
         finally:
             self._busy = False
             if not self._ours.is_reusable:
-                self._ours.cut()
+                self._ours.abort()
 
     async def _feed(self):
         if content := await self._stream.read(65_536):

@@ -146,9 +146,9 @@ class Protocol(asyncio.Protocol):
     def connected(self, _connection):
         pass
 
-    disconnected = answered = free = lost = connected
+    disconnected = on_response_done = on_worker_free = lost = connected
 
-    def ask(self, asked):
+    def dispatch(self, asked):
         self._worker.begin([asked])
 
 

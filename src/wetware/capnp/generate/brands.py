@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.capnp.generate.names import capital
+from wetware.capnp.generate.names import capitalize_first
 from wetware.capnp.schema.model import FileNode, Type
 
 if TYPE_CHECKING:
@@ -22,13 +22,13 @@ if TYPE_CHECKING:
 
     from wetware.capnp.schema.model import Brand, Node
 
-__all__ = ["closed", "closed_brand", "is_bound", "label"]
+__all__ = ["bind_brand", "bind_type", "brand_label", "is_bound"]
 
 MAX_DEPTH = 3
 UNBOUND_KINDS = frozenset({"parameter", "method_parameter"})
 
 
-def closed(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
+def bind_type(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
     """Resolve a type's parameters using the brand of the enclosing node."""
     match t.kind:
         case "parameter":
@@ -38,16 +38,16 @@ def closed(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
                     return t if bound is None or depth(bound) > MAX_DEPTH else bound
         case "list":
             assert t.element is not None
-            return Type("list", element=closed(nodes, t.element, around))
+            return Type("list", element=bind_type(nodes, t.element, around))
         case "struct" | "interface":
-            return Type(t.kind, type_id=t.type_id, brand=closed_brand(nodes, t.type_id, t.brand, around))
+            return Type(t.kind, type_id=t.type_id, brand=bind_brand(nodes, t.type_id, t.brand, around))
     return t
 
 
-def closed_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: Brand) -> Brand:
+def bind_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: Brand) -> Brand:
     """Return the brand of a node referenced inside another, including inherited bindings."""
     given = {
-        scope: tuple(None if one is None else closed(nodes, one, around) for one in bindings)
+        scope: tuple(None if one is None else bind_type(nodes, one, around) for one in bindings)
         for scope, bindings in brand
     }
     inherited = {scope: bindings for scope, bindings in around if scope not in given}
@@ -81,7 +81,7 @@ def depth(t: Type) -> int:
     return 1 + max(inner, default=0)
 
 
-def label(nodes: Mapping[int, Node], brand: Brand) -> str:
+def brand_label(nodes: Mapping[int, Node], brand: Brand) -> str:
     """Return the class name suffix that represents a brand, such as `_of_Text`."""
     parts = [type_label(nodes, one) for _, bindings in brand for one in bindings]
     return "_of_" + "_".join(parts)
@@ -95,5 +95,5 @@ def type_label(nodes: Mapping[int, Node], t: Type | None) -> str:
         return "ListOf" + type_label(nodes, t.element)
     if t.kind in ("struct", "interface", "enum"):
         name = nodes[t.type_id].name if t.type_id in nodes else "Unknown"
-        return capital(name) + (label(nodes, t.brand) if t.brand else "")
-    return "".join(capital(part) for part in t.kind.split("_"))
+        return capitalize_first(name) + (brand_label(nodes, t.brand) if t.brand else "")
+    return "".join(capitalize_first(part) for part in t.kind.split("_"))

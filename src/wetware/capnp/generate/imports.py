@@ -50,15 +50,15 @@ class Imports:
             path = next((path for one, path in self.file.imports if one == file_id), None)
             if path is None:
                 path = "/" + self.nodes[file_id].display_name.lstrip("/")
-            made = self._names.take(self._unused(path))
+            made = self._names.reserve(self._unique_alias(path))
             self._by_file[file_id] = made
             self.statements[made] = self._statement(path, made, file_id)
         return made
 
-    def _unused(self, path: str) -> str:
+    def _unique_alias(self, path: str) -> str:
         """Return the module's name, prefixed with its folder if two modules would clash."""
         module = module_name(path)
-        if self._names.free(module):
+        if self._names.is_free(module):
             return module
         return module_name(f"{PurePosixPath(path).parent.name} {module.removesuffix('_capnp')}")
 

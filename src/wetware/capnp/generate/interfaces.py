@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from wetware.capnp.generate.names import Names, method_name, old_name
+from wetware.capnp.generate.names import Names, legacy_alias, method_name
 from wetware.capnp.generate.plan import STREAM_RESULT
 from wetware.capnp.generate.structs import StructWriter
 from wetware.capnp.generate.text import docstring, indent, join_wrapped
 from wetware.capnp.schema.model import EnumNode, InterfaceNode, StructNode
-from wetware.capnp.wire.notation import camel
+from wetware.capnp.wire.notation import to_camel_case
 
 if TYPE_CHECKING:
-    from wetware.capnp.generate.plan import Plan
+    from wetware.capnp.generate.plan import NamingPlan
     from wetware.capnp.schema.model import Brand, Method, Superclass
 
 __all__ = ["InterfaceWriter"]
@@ -30,16 +30,18 @@ class InterfaceWriter:
         brand: what its type parameters are bound to.
     """
 
-    def __init__(self, plan: Plan, node: InterfaceNode, brand: Brand = ()) -> None:
+    def __init__(self, plan: NamingPlan, node: InterfaceNode, brand: Brand = ()) -> None:
         self.plan = plan
         self.node = node
         self.brand = brand
         self.name = plan.name(node.id, brand)
         names = Names(frozenset(self.inherited()))
-        self.methods = [(number, m, names.take(method_name(m.name))) for number, m in enumerate(node.methods)]
-        second = [(name, old_name(name)) for _, _, name in self.methods]
-        self.old = {name: names.take(old) for name, old in second if old and names.free(old)}
-        self.nested = plan.aliases(node, brand, self.hidden())
+        self.methods = [
+            (number, m, names.reserve(method_name(m.name))) for number, m in enumerate(node.methods)
+        ]
+        second = [(name, legacy_alias(name)) for _, _, name in self.methods]
+        self.old = {name: names.reserve(old) for name, old in second if old and names.is_free(old)}
+        self.nested = plan.aliases(node, brand, self.inherited_nested_names())
 
     def inherited(self) -> set[str]:
         """Return the names of the methods that this interface inherits."""
@@ -61,12 +63,12 @@ class InterfaceWriter:
 
     def nested_in(self, base: int) -> set[str]:
         """Return the names of the types that are nested in the superclass `base`."""
-        prefix = self.plan.short(base) + "_"
-        inner = self.plan.inner(self.plan.nodes[base])
+        prefix = self.plan.local_name(base) + "_"
+        inner = self.plan.nested_nodes(self.plan.nodes[base])
         typed = [one for one in inner if isinstance(one, (StructNode, EnumNode, InterfaceNode))]
-        return {self.plan.short(one.id).removeprefix(prefix) for one in typed}
+        return {self.plan.local_name(one.id).removeprefix(prefix) for one in typed}
 
-    def hidden(self) -> frozenset[str]:
+    def inherited_nested_names(self) -> frozenset[str]:
         """Return the names of the types that are nested in any superclass of this interface."""
         return frozenset().union(*(self.nested_in(base) for base in self.ancestors(self.node)))
 
@@ -94,7 +96,7 @@ class InterfaceWriter:
 
     def base(self, one: Superclass) -> str:
         """Return the class name of a superclass."""
-        return self.plan.name(one.id, self.plan.close(one.id, one.brand, self.brand))
+        return self.plan.name(one.id, self.plan.resolve_brand(one.id, one.brand, self.brand))
 
     def qualify_builtins(self, text: str) -> str:
         """Qualify the builtin type names in `text` that a method of this interface would shadow."""
@@ -107,11 +109,13 @@ class InterfaceWriter:
         """Return the writer for a method's parameter struct."""
         node = self.plan.nodes[method.params_id]
         assert isinstance(node, StructNode)
-        return StructWriter(self.plan, node, self.plan.close(node.id, method.params_brand, self.brand))
+        return StructWriter(
+            self.plan, node, self.plan.resolve_brand(node.id, method.params_brand, self.brand)
+        )
 
     def results_name(self, method: Method) -> str:
         """Return the class name of a method's result struct."""
-        brand = self.plan.close(method.results_id, method.results_brand, self.brand)
+        brand = self.plan.resolve_brand(method.results_id, method.results_brand, self.brand)
         return self.plan.name(method.results_id, brand)
 
     def client(self) -> list[str]:
@@ -124,7 +128,7 @@ class InterfaceWriter:
         for number, method, name in self.methods:
             streaming = method.results_id == STREAM_RESULT
             return_type = "_rt.Awaitable[None]" if streaming else f"{self.results_name(method)}_Promise"
-            spelled = "" if camel(name) == method.name else f', "{method.name}"'
+            spelled = "" if to_camel_case(name) == method.name else f', "{method.name}"'
             params = self.params(method)
             given = f", **params: _rt.Unpack[{params.name}_Fields]" if params.settable else ""
             head = f"def {name}(self{given}) -> {return_type}:"
@@ -138,7 +142,7 @@ class InterfaceWriter:
     def server(self) -> list[str]:
         """Return the source lines of the abstract server class."""
         body = ["__slots__ = ()"]
-        if second := self.second_names():
+        if second := self.alias_names():
             body.append(f"_second_names = {second!r}")
         for _, method, name in self.methods:
             given = [f"{one}: {self.qualify_builtins(kind)}" for one, kind in self.arguments(method)]
@@ -149,7 +153,7 @@ class InterfaceWriter:
         head = f"class {self.name}_Server({self.bases('_Server', '_rt.Server')}, client={self.name}):"
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
-    def second_names(self) -> dict[str, tuple[str, dict[str, str]]]:
+    def alias_names(self) -> dict[str, tuple[str, dict[str, str]]]:
         """Return the aliases of methods and parameters that a server class may use instead."""
         out = {}
         for _, method, name in self.methods:

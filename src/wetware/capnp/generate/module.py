@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.generate.interfaces import InterfaceWriter
 from wetware.capnp.generate.names import Names, constant_name
-from wetware.capnp.generate.plan import ANY, Plan, literal
+from wetware.capnp.generate.plan import ANY_POINTER_KINDS, NamingPlan, literal
 from wetware.capnp.generate.structs import StructWriter
 from wetware.capnp.generate.text import docstring, indent
 from wetware.capnp.schema.model import ConstNode, Enumerant, EnumNode, InterfaceNode, StructNode
-from wetware.capnp.wire.notation import camel
+from wetware.capnp.wire.notation import to_camel_case
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,9 +41,9 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
         file: the schema file.
         package: whether the module will be in a package.
     """
-    plan = Plan(nodes, file, package)
+    plan = NamingPlan(nodes, file, package)
     plan.assign()
-    units: dict[str, Unit] = {}
+    units: dict[str, GeneratedNode] = {}
     for node in plan.order():
         write_node(plan, node, (), units)
     ordered = sort_bases_first(units)
@@ -68,7 +68,7 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
 
 
 @dataclass
-class Unit:
+class GeneratedNode:
     """The generated source code for one schema node.
 
     Attributes:
@@ -84,14 +84,14 @@ class Unit:
     spelled: list[str] = field(default_factory=list)
 
 
-def write_node(plan: Plan, node: Node, brand: Brand, units: dict[str, Unit]) -> None:
+def write_node(plan: NamingPlan, node: Node, brand: Brand, units: dict[str, GeneratedNode]) -> None:
     """Write the classes of a node, and the classes of any generic instantiations that are still missing."""
     if not isinstance(node, (EnumNode, StructNode, InterfaceNode)) or plan.is_empty(node):
         return
-    own = Unit()
+    own = GeneratedNode()
     if isinstance(node, EnumNode):
         own.body = enum(plan, node)
-        spelled = {name: one.name for name, one in enumerants(node) if camel(name) != one.name}
+        spelled = {name: one.name for name, one in enumerants(node) if to_camel_case(name) != one.name}
         own.spelled = [f"{plan.name(node.id)}._spelled = {spelled!r}"] if spelled else []
     elif isinstance(node, StructNode):
         writer = StructWriter(plan, node, brand)
@@ -107,9 +107,9 @@ def write_node(plan: Plan, node: Node, brand: Brand, units: dict[str, Unit]) -> 
     units[plan.name(node.id, brand)] = own
 
 
-def sort_bases_first(units: Mapping[str, Unit]) -> list[Unit]:
+def sort_bases_first(units: Mapping[str, GeneratedNode]) -> list[GeneratedNode]:
     """Return the units in their original order, but with base classes before subclasses."""
-    out: dict[str, Unit] = {}
+    out: dict[str, GeneratedNode] = {}
 
     def add(name: str) -> None:
         if name in units and name not in out:
@@ -122,7 +122,7 @@ def sort_bases_first(units: Mapping[str, Unit]) -> list[Unit]:
     return list(out.values())
 
 
-def enum(plan: Plan, node: EnumNode) -> list[str]:
+def enum(plan: NamingPlan, node: EnumNode) -> list[str]:
     """Return the source lines of an enum class."""
     out = [f"class {plan.name(node.id)}(_rt.CapnpEnum):"]
     out += indent(docstring(node.doc)) if node.doc else []
@@ -136,14 +136,14 @@ def enum(plan: Plan, node: EnumNode) -> list[str]:
 def enumerants(node: EnumNode) -> list[tuple[str, Enumerant]]:
     """Return the values of an enum with their Python names."""
     names = Names()
-    return [(names.take(constant_name(one.name)), one) for one in node.enumerants]
+    return [(names.reserve(constant_name(one.name)), one) for one in node.enumerants]
 
 
-def constant(plan: Plan, node: ConstNode) -> str:
+def constant(plan: NamingPlan, node: ConstNode) -> str:
     """Return the source line that defines a constant."""
     name = plan.constants[node.id]
     t, value = node.type, node.value.value
-    if t.kind in ("list", "struct", *ANY):
+    if t.kind in ("list", "struct", *ANY_POINTER_KINDS):
         read = f"_rt.MessageReader([{value if isinstance(value, bytes) else bytes(8)!r}]).get_root()"
         if t.kind == "struct":
             read += f".as_struct({plan.name(t.type_id, t.brand)})"

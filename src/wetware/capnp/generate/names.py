@@ -7,7 +7,7 @@ Invariants:
 2. A field, method or type that would be a Python keyword, or a name that its class needs for itself, gets a
    trailing underscore.
 3. Names that version 1 of the generator gave an unnecessary underscore are available in both forms
-   (`old_name`).
+   (`legacy_alias`).
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ import re
 __all__ = [
     "Names",
     "constant_name",
+    "legacy_alias",
     "member_name",
     "method_name",
     "module_name",
-    "old_name",
     "type_name",
 ]
 
@@ -33,24 +33,24 @@ LEGACY_RESERVED_NAMES = RESERVED_FIELD_NAMES | {"classmethod", "released", "mess
 WORD_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
 
 
-def snake(name: str) -> str:
+def to_snake_case(name: str) -> str:
     """Convert a name to snake case: `fooBar` becomes `foo_bar`."""
     return WORD_BOUNDARY.sub("_", name).lower()
 
 
 def member_name(name: str) -> str:
     """Return the Python name of a field or a parameter."""
-    made = snake(name)
+    made = to_snake_case(name)
     return made + "_" if keyword.iskeyword(made) or made in RESERVED_FIELD_NAMES else made
 
 
 def method_name(name: str) -> str:
     """Return the Python name of a method."""
-    made = snake(name)
+    made = to_snake_case(name)
     return made + "_" if keyword.iskeyword(made) or made in RESERVED_METHOD_NAMES else made
 
 
-def old_name(name: str) -> str:
+def legacy_alias(name: str) -> str:
     """Return the alias of a member that version 1 named with an underscore, or "" if it has none."""
     return name + "_" if name in LEGACY_RESERVED_NAMES else ""
 
@@ -62,10 +62,10 @@ def type_name(name: str) -> str:
 
 def constant_name(name: str) -> str:
     """Return the Python name of a constant or an enum value."""
-    return snake(name).upper()
+    return to_snake_case(name).upper()
 
 
-def capital(name: str) -> str:
+def capitalize_first(name: str) -> str:
     """Capitalize the first letter: `fooBar` becomes `FooBar`."""
     return name[:1].upper() + name[1:]
 
@@ -86,11 +86,11 @@ class Names:
     def __init__(self, taken: frozenset[str] = frozenset()) -> None:
         self._taken = set(taken)
 
-    def free(self, name: str) -> bool:
+    def is_free(self, name: str) -> bool:
         """Return whether a name is still unused."""
         return name not in self._taken
 
-    def take(self, name: str) -> str:
+    def reserve(self, name: str) -> str:
         """Reserve and return `name`, with underscores appended if it is already taken."""
         while name in self._taken:
             name += "_"

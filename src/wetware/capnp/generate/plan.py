@@ -14,9 +14,9 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from wetware.capnp.errors import SchemaError
-from wetware.capnp.generate.brands import closed, closed_brand, label
+from wetware.capnp.generate.brands import bind_brand, bind_type, brand_label
 from wetware.capnp.generate.imports import Imports
-from wetware.capnp.generate.names import Names, capital, constant_name, type_name
+from wetware.capnp.generate.names import Names, capitalize_first, constant_name, type_name
 from wetware.capnp.schema.model import (
     ConstNode,
     EnumNode,
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp.schema.model import Brand, Field, Node
 
-__all__ = ["STREAM_RESULT", "Alias", "Plan", "literal"]
+__all__ = ["STREAM_RESULT", "Alias", "NamingPlan", "literal"]
 
 STREAM_RESULT = 0x995F9A3377C0B16E
 
@@ -52,7 +52,7 @@ SCALARS = {
 # the suffixes of the classes generated for a node
 CLASS_SUFFIXES = ("Builder", "Fields", "Capabilities", "Pipeline", "Promise", "Server")
 
-ANY = frozenset({"any_pointer", "any_struct", "any_list", "parameter", "method_parameter"})
+ANY_POINTER_KINDS = frozenset({"any_pointer", "any_struct", "any_list", "parameter", "method_parameter"})
 
 
 def literal(value: object) -> str:
@@ -78,7 +78,7 @@ class Alias:
 
 
 @dataclass
-class Plan:
+class NamingPlan:
     """The names of everything that one generated module defines or uses.
 
     Attributes:
@@ -104,7 +104,7 @@ class Plan:
     base_modules: set[str] = field(default_factory=set)
     special: dict[tuple[int, Brand], str] = field(default_factory=dict)
     waiting: list[tuple[int, Brand]] = field(default_factory=list)
-    others: dict[int, Plan] = field(default_factory=dict)
+    others: dict[int, NamingPlan] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.imports = Imports(self.nodes, self.file, package=self.package)
@@ -124,7 +124,7 @@ class Plan:
             done.add(node.id)
             if isinstance(node, InterfaceNode):
                 for base in node.superclasses:
-                    if self.home(base.id) == self.file.id:
+                    if self.defining_file_id(base.id) == self.file.id:
                         add(self.nodes[base.id])
             out.append(node)
 
@@ -132,7 +132,7 @@ class Plan:
             if node.id in seen:
                 return
             seen.add(node.id)
-            for inner in self.inner(node):
+            for inner in self.nested_nodes(node):
                 visit(inner)
             add(node)
 
@@ -141,7 +141,7 @@ class Plan:
                 visit(self.nodes[child])
         return sorted(out, key=lambda node: not isinstance(node, EnumNode))
 
-    def inner(self, node: Node) -> list[Node]:
+    def nested_nodes(self, node: Node) -> list[Node]:
         """Return the nodes nested in a node, including groups and the structs of methods."""
         found = [self.nodes[child] for _, child in node.nested if child in self.nodes]
         if isinstance(node, StructNode):
@@ -161,22 +161,22 @@ class Plan:
             if isinstance(node, ConstNode):
                 outer = self.flat.get(node.scope_id)
                 name = f"{outer}_{constant_name(node.name)}" if outer else constant_name(node.name)
-                self.constants[node.id] = self.names.take(name)
+                self.constants[node.id] = self.names.reserve(name)
 
     def assign_in(self, node: Node, prefix: str) -> None:
         """Recursively assign names to the nodes that are nested in `node`."""
         for name, child in node.nested:
             if isinstance(self.nodes.get(child), (StructNode, EnumNode, InterfaceNode)):
-                self.take(child, type_name(prefix + name))
+                self.reserve_name(child, type_name(prefix + name))
         if isinstance(node, StructNode):
             for one in node.fields:
                 if one.group_id:
-                    self.take(one.group_id, prefix + capital(one.name))
+                    self.reserve_name(one.group_id, prefix + capitalize_first(one.name))
         if isinstance(node, InterfaceNode):
             for method in node.methods:
                 for one_id, suffix in ((method.params_id, "Params"), (method.results_id, "Results")):
                     if self.nodes[one_id].scope_id == 0 and one_id != STREAM_RESULT:
-                        self.take(one_id, prefix + capital(method.name) + suffix)
+                        self.reserve_name(one_id, prefix + capitalize_first(method.name) + suffix)
 
     def aliases(self, node: Node, brand: Brand = (), hidden: frozenset[str] = frozenset()) -> list[Alias]:
         """Return the aliases through which nested nodes are accessed on their enclosing class.
@@ -187,24 +187,24 @@ class Plan:
             hidden: names that type checkers know from a base class.
         """
         out = []
-        for inner in self.inner(node):
+        for inner in self.nested_nodes(node):
             if isinstance(inner, (StructNode, EnumNode, InterfaceNode)):
-                flat = self.short(inner.id).removeprefix(self.short(node.id) + "_")
-                target = self.name(inner.id, self.close(inner.id, (), brand))
+                flat = self.local_name(inner.id).removeprefix(self.local_name(node.id) + "_")
+                target = self.name(inner.id, self.resolve_brand(inner.id, (), brand))
                 names = [type_name(flat)]
                 if flat == f"{inner.name}_" and inner.name not in ("Builder", "Server"):
                     names.append(inner.name)  # the underscore is only needed at module level
-                out += [Alias(one, target, self.names.free(one) and one not in hidden) for one in names]
+                out += [Alias(one, target, self.names.is_free(one) and one not in hidden) for one in names]
         return out
 
-    def take(self, node_id: int, name: str) -> None:
+    def reserve_name(self, node_id: int, name: str) -> None:
         """Assign a node's name, and reserve the names derived from it."""
-        self.flat[node_id] = self.names.take(name)
+        self.flat[node_id] = self.names.reserve(name)
         for suffix in CLASS_SUFFIXES:
-            self.names.take(f"{self.flat[node_id]}_{suffix}")
+            self.names.reserve(f"{self.flat[node_id]}_{suffix}")
         self.assign_in(self.nodes[node_id], self.flat[node_id] + "_")
 
-    def home(self, node_id: int) -> int:
+    def defining_file_id(self, node_id: int) -> int:
         """Return the id of the file that defines a node."""
         if node_id in self.flat:
             return self.file.id
@@ -213,28 +213,28 @@ class Plan:
             node = self.nodes.get(node.scope_id)
         return 0 if node is None else node.id
 
-    def close(self, node_id: int, brand: Brand, around: Brand) -> Brand:
+    def resolve_brand(self, node_id: int, brand: Brand, around: Brand) -> Brand:
         """Return the brand of a node that is referenced inside another node."""
-        return closed_brand(self.nodes, node_id, brand, around) if self.nodes[node_id].is_generic else ()
+        return bind_brand(self.nodes, node_id, brand, around) if self.nodes[node_id].is_generic else ()
 
-    def short(self, node_id: int) -> str:
+    def local_name(self, node_id: int) -> str:
         """Return a node's name in its own module, without generic bindings."""
         if node_id in self.flat:
             return self.flat[node_id]
-        made = self.owner(node_id)
+        made = self.defining_plan(node_id)
         if made is None:
             raise SchemaError(f"node {node_id:#x} is missing from the compiled schema")
         return made.flat[node_id]
 
-    def owner(self, node_id: int) -> Plan | None:
+    def defining_plan(self, node_id: int) -> NamingPlan | None:
         """Return the plan of the other file that defines a node."""
-        home = self.home(node_id)
+        home = self.defining_file_id(node_id)
         if home and home != self.file.id:
-            return self.other(home)
+            return self.plan_for_file(home)
         # a method's structs have no scope id
         for node in self.nodes.values():
             if isinstance(node, FileNode) and node.id != self.file.id:
-                other = self.other(node.id)
+                other = self.plan_for_file(node.id)
                 if node_id in other.flat:
                     return other
         return None
@@ -250,23 +250,25 @@ class Plan:
         if brand and not isinstance(self.nodes.get(node_id), EnumNode):
             made = self.special.get((node_id, brand))
             if made is None:
-                made = self.names.take(self.short(node_id) + label(self.nodes, brand))
+                made = self.names.reserve(self.local_name(node_id) + brand_label(self.nodes, brand))
                 for suffix in CLASS_SUFFIXES:
-                    self.names.take(f"{made}_{suffix}")
+                    self.names.reserve(f"{made}_{suffix}")
                 self.special[node_id, brand] = made
                 self.waiting.append((node_id, brand))
             return made
         if node_id in self.flat:
             return self.flat[node_id]
-        other = self.owner(node_id)
+        other = self.defining_plan(node_id)
         if other is None:
             raise SchemaError(f"node {node_id:#x} is missing from the compiled schema")
         return f"{self.imports.name(other.file.id)}.{other.flat[node_id]}"
 
-    def other(self, file_id: int) -> Plan:
+    def plan_for_file(self, file_id: int) -> NamingPlan:
         """Return the naming plan of another file in the request."""
         if file_id not in self.others:
-            other = Plan(self.nodes, RequestedFile(file_id, self.nodes[file_id].display_name), self.package)
+            other = NamingPlan(
+                self.nodes, RequestedFile(file_id, self.nodes[file_id].display_name), self.package
+            )
             other.assign()
             self.others[file_id] = other
         return self.others[file_id]
@@ -274,7 +276,7 @@ class Plan:
     def alias_lines(self, aliases: list[Alias], owner: str, derived: str) -> list[str]:
         """Return the class body lines that define aliases for nested classes and for `derived`."""
         typed = [f'{one.name}: _rt.TypeAlias = "{one.target}"' for one in aliases if one.typed]
-        if self.names.free(derived):
+        if self.names.is_free(derived):
             typed.append(f'{derived}: _rt.TypeAlias = "{owner}_{derived}"')
         hidden = [f'    {one.name} = "{one.target}"' for one in aliases if not one.typed]
         return [*typed, *(["if not _rt.TYPE_CHECKING:", *hidden] if hidden else [])]
@@ -284,7 +286,7 @@ class Plan:
         kind = element.kind
         if kind in SCALARS or kind in ("void", "text", "data"):
             return f"_rt.listtypes.{kind.upper()}_LIST"
-        if kind in ANY:
+        if kind in ANY_POINTER_KINDS:
             return "_rt.listtypes.ANY_LIST"
         if kind == "capability":
             return "_rt.listtypes.CLIENT_LIST"
@@ -299,7 +301,7 @@ class Plan:
             return f"_rt.{self.type_of(t)}"
         element = t.element
         if element.kind == "list":
-            return f"_rt.List[{self.element_type(element, build=False)}, {self.accept_type(element)}]"
+            return f"_rt.List[{self.element_type(element, build=False)}, {self.assignable_type(element)}]"
         name, bracket, arguments = self.type_of(element).partition("[")
         name = {"AnyPointer": "Any", "Capability": "Client"}.get(name, name)
         return f"_rt.{name}List{bracket}{arguments}"
@@ -310,17 +312,17 @@ class Plan:
             case "enum":
                 return f"Enum[{self.name(t.type_id)}]"
             case "interface":
-                own, *free = self.forms(t)
+                own, *free = self.class_names(t)
                 accepted = [f"{own}_Server", *(f"{name} | {name}_Server" for name in free)]
                 return f"Interface[{own}, {' | '.join(accepted)}]"
             case "struct":
-                own, *free = self.forms(t)
+                own, *free = self.class_names(t)
                 return f"Struct[{own}, {own}_Builder, {' | '.join([*free, f'{own}_Fields'])}]"
             case "capability":
                 return "Capability"
-        if t.kind in ANY:
+        if t.kind in ANY_POINTER_KINDS:
             return "AnyPointer"
-        return capital(t.kind).replace("Uint", "UInt")
+        return capitalize_first(t.kind).replace("Uint", "UInt")
 
     def read_type(self, t: Type, *, build: bool = False) -> str:
         """Return the Python type of a field's value in a reader, or in a builder if `build` is true."""
@@ -351,7 +353,7 @@ class Plan:
         """Return the Python type of a list element. Inner lists and pointers are typed as readers."""
         return self.read_type(t, build=build and t.kind == "struct")
 
-    def accept_type(self, t: Type) -> str:
+    def assignable_type(self, t: Type) -> str:
         """Return the Python type of the values that can be assigned to a field of type `t`."""
         kind = t.kind
         if kind in SCALARS:
@@ -365,44 +367,48 @@ class Plan:
                 return "_rt.Bytes"
             case "list":
                 assert t.element is not None
-                return f"_rt.Iterable[{self.accept_type(t.element)}]"
+                return f"_rt.Iterable[{self.assignable_type(t.element)}]"
             case "enum":
                 return self.name(t.type_id)
             case "interface":
-                names = self.forms(t)
+                names = self.class_names(t)
                 return " | ".join(f"{name} | {name}_Server" for name in names) + " | None"
             case "struct":
-                names = self.forms(t)
+                names = self.class_names(t)
                 return " | ".join([*names, f"{names[0]}_Fields"])
             case "capability":
                 return "_rt.AnyClient | _rt.AnyServer | None"
         return "_rt.AnyValue"
 
-    def forms(self, t: Type) -> list[str]:
+    def class_names(self, t: Type) -> list[str]:
         """Return the class name of a type and, if the type is generic, the name of its unbound class."""
         own = self.name(t.type_id, t.brand)
         return [own, self.name(t.type_id)] if t.brand else [own]
 
-    def pipelines(self, node: StructNode, brand: Brand = (), seen: frozenset[int] = frozenset()) -> bool:
+    def supports_pipelining(
+        self, node: StructNode, brand: Brand = (), seen: frozenset[int] = frozenset()
+    ) -> bool:
         """Return whether this struct contains capabilities that support promise pipelining."""
         if node.id in seen:
             return False
         seen |= {node.id}
-        return any(self.pipeline_field(f, brand, seen) for f in node.fields)
+        return any(self.field_supports_pipelining(f, brand, seen) for f in node.fields)
 
-    def pipeline_field(self, one: Field, brand: Brand = (), seen: frozenset[int] = frozenset()) -> bool:
+    def field_supports_pipelining(
+        self, one: Field, brand: Brand = (), seen: frozenset[int] = frozenset()
+    ) -> bool:
         """Return whether a field contains capabilities that support promise pipelining."""
         if one.group_id:
             group = self.nodes[one.group_id]
-            return isinstance(group, StructNode) and self.pipelines(group, brand, seen)
+            return isinstance(group, StructNode) and self.supports_pipelining(group, brand, seen)
         assert one.type is not None
-        t = closed(self.nodes, one.type, brand)
-        if t.kind in ("interface", "capability") or t.kind in ANY:
+        t = bind_type(self.nodes, one.type, brand)
+        if t.kind in ("interface", "capability") or t.kind in ANY_POINTER_KINDS:
             return True
         if t.kind != "struct":
             return False
         struct = self.nodes.get(t.type_id)
-        return isinstance(struct, StructNode) and self.pipelines(struct, t.brand, seen)
+        return isinstance(struct, StructNode) and self.supports_pipelining(struct, t.brand, seen)
 
     def is_empty(self, node: Node | None) -> bool:
         """Return whether a node is the empty parameter struct or empty result struct of a method."""

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from wetware.capnp.generate.brands import closed
-from wetware.capnp.generate.names import Names, member_name, old_name
-from wetware.capnp.generate.plan import ANY, SCALARS, literal
+from wetware.capnp.generate.brands import bind_type
+from wetware.capnp.generate.names import Names, legacy_alias, member_name
+from wetware.capnp.generate.plan import ANY_POINTER_KINDS, SCALARS, literal
 from wetware.capnp.generate.text import docstring, indent, join_wrapped
-from wetware.capnp.wire.notation import camel
+from wetware.capnp.wire.notation import to_camel_case
 
 if TYPE_CHECKING:
-    from wetware.capnp.generate.plan import Plan
+    from wetware.capnp.generate.plan import NamingPlan
     from wetware.capnp.schema.model import Brand, Field, StructNode, Type
 
 __all__ = ["Member", "StructWriter"]
@@ -52,7 +52,7 @@ class StructWriter:
         brand: what its type parameters are bound to.
     """
 
-    def __init__(self, plan: Plan, node: StructNode, brand: Brand = ()) -> None:
+    def __init__(self, plan: NamingPlan, node: StructNode, brand: Brand = ()) -> None:
         self.plan = plan
         self.node = node
         self.brand = brand
@@ -62,24 +62,26 @@ class StructWriter:
         for one in node.fields:
             name = member_name(one.name)
             if one.tag is not None:
-                name = old_name(name) or name  # keep the value of `which` that existing programs compare with
-            type_ = None if one.type is None else closed(plan.nodes, one.type, brand)
-            self.members.append(Member(one, names.take(name), type_))
+                name = (
+                    legacy_alias(name) or name
+                )  # keep the value of `which` that existing programs compare with
+            type_ = None if one.type is None else bind_type(plan.nodes, one.type, brand)
+            self.members.append(Member(one, names.reserve(name), type_))
         for member in self.members:
-            old = old_name(member.name)
-            if old and names.free(old):
-                member.old = names.take(old)
+            old = legacy_alias(member.name)
+            if old and names.is_free(old):
+                member.old = names.reserve(old)
         self.names = names
         self.nested = plan.aliases(node, brand)
         self.settable = [one for one in self.members if not one.is_void]
 
     def group(self, one: Member) -> str:
         """Return the class name of a group."""
-        return self.plan.name(one.field.group_id, self.plan.close(one.field.group_id, (), self.brand))
+        return self.plan.name(one.field.group_id, self.plan.resolve_brand(one.field.group_id, (), self.brand))
 
-    def accept(self, one: Member) -> str:
+    def assignable_type(self, one: Member) -> str:
         """Return the type of the keyword argument for this member."""
-        made = f"{self.group(one)}_Fields" if one.type is None else self.plan.accept_type(one.type)
+        made = f"{self.group(one)}_Fields" if one.type is None else self.plan.assignable_type(one.type)
         optional = self.plan.is_params(self.node) and not one.is_packed and not made.endswith("None")
         return f"{made} | None" if optional else made
 
@@ -90,7 +92,10 @@ class StructWriter:
         """
         name = f"{self.name}_Fields"
         fields = [
-            f'"{key}": "{self.accept(one)}"' for one in self.settable for key in (one.name, one.old) if key
+            f'"{key}": "{self.assignable_type(one)}"'
+            for one in self.settable
+            for key in (one.name, one.old)
+            if key
         ]
         return join_wrapped(f'{name} = _rt.TypedDict("{name}", {{', fields, "}, total=False)", level=1)
 
@@ -99,7 +104,7 @@ class StructWriter:
         size = f"size=({self.node.data_words}, {self.node.pointers})"
         body = docstring(self.node.doc) if self.node.doc else []
         body += ["__slots__ = ()", *self.plan.alias_lines(self.nested, self.name, "Builder")]
-        spelled = {m.name: m.field.name for m in self.members if camel(m.name) != m.field.name}
+        spelled = {m.name: m.field.name for m in self.members if to_camel_case(m.name) != m.field.name}
         body += [f"_spelled = {spelled!r}"] if spelled else []
         if self.node.tag_count:
             body += self.which()
@@ -143,14 +148,14 @@ class StructWriter:
             out[-1] += ")"
         out += [f"{one.old} = {one.name}"] if one.old else []
         if one.type is not None and one.type.kind == "struct":
-            name = self.names.take(f"has_{one.name}")
-            out += [f'{name} = _rt.has("{one.name}")', *self.second(one, "has", name)]
+            name = self.names.reserve(f"has_{one.name}")
+            out += [f'{name} = _rt.has("{one.name}")', *self.legacy_alias_lines(one, "has", name)]
         return out
 
-    def second(self, one: Member, what: str, name: str) -> list[str]:
+    def legacy_alias_lines(self, one: Member, what: str, name: str) -> list[str]:
         """Return the lines that define the legacy alias of a field's accessor."""
         old = f"{what}_{one.old}"
-        return [f"{self.names.take(old)} = {name}"] if one.old and self.names.free(old) else []
+        return [f"{self.names.reserve(old)} = {name}"] if one.old and self.names.is_free(old) else []
 
     def annotation(self, one: Member) -> str:
         """Return the type annotation of a field."""
@@ -173,8 +178,11 @@ class StructWriter:
             else:
                 made = ""
             if made:
-                name = self.names.take(f"init_{one.name}")
-                body += [f'{name}: {made} = _rt.init("{one.name}")', *self.second(one, "init", name)]
+                name = self.names.reserve(f"init_{one.name}")
+                body += [
+                    f'{name}: {made} = _rt.init("{one.name}")',
+                    *self.legacy_alias_lines(one, "init", name),
+                ]
         head = f"class {self.name}_Builder({self.name}, _rt.StructBuilder):"
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
@@ -184,7 +192,7 @@ class StructWriter:
             return []
         out: list[str] = []
         inherit = ""
-        if self.plan.pipelines(self.node, self.brand):
+        if self.plan.supports_pipelining(self.node, self.brand):
             inherit = f"{self.name}_Pipeline, "
             out = [
                 f"class {self.name}_Pipeline(_rt.Pipeline):",
@@ -200,7 +208,7 @@ class StructWriter:
         out = []
         names = Names(frozenset({"done", "cancel"}))
         for one in self.members:
-            if not self.plan.pipeline_field(one.field, self.brand):
+            if not self.plan.field_supports_pipelining(one.field, self.brand):
                 continue
             index = str(one.field.offset)
             if one.type is None:
@@ -208,6 +216,8 @@ class StructWriter:
             elif one.type.kind == "struct":
                 kind = f"{self.plan.name(one.type.type_id, one.type.brand)}_Pipeline"
             else:
-                kind = "_rt.AnyPipeline" if one.type.kind in ANY else self.plan.read_type(one.type)
-            out.append(f"{names.take(one.name)}: _rt.Pipelined[{kind}] = _rt.pipelined({index})")
+                kind = (
+                    "_rt.AnyPipeline" if one.type.kind in ANY_POINTER_KINDS else self.plan.read_type(one.type)
+                )
+            out.append(f"{names.reserve(one.name)}: _rt.Pipelined[{kind}] = _rt.pipelined({index})")
         return out

@@ -29,7 +29,7 @@ class FailureLog:
         self._log = log
         self._counts: dict[tuple[str, type, object, int], int] = {}
 
-    def tell(self, what: str, error: BaseException) -> None:
+    def record(self, what: str, error: BaseException) -> None:
         """Count a failure, and log the 1st, 10th, 100th (and so on) occurrence of each kind.
 
         Args:

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from wetware.capnp.runtime import Server
     from wetware.capnp.wire.message import MessageReader
 
-__all__ = ["Check", "Crossing", "Membrane", "deciding", "innermost", "methods", "only", "wrapped_by"]
+__all__ = ["Check", "Crossing", "Membrane", "deciding", "methods", "only", "unwrap_membranes", "wrapped_by"]
 
 C = TypeVar("C", bound=Client)
 
@@ -249,7 +249,7 @@ class Membrane:
                 return failed_answer(_not_permitted())
         elif self._check is not None or self._done is not None:
             crossing = Crossing(interface_id, method_id, content, inward)
-            decided = self._decided(crossing)
+            decided = self._apply_check(crossing)
             if decided is not None:
                 if isinstance(decided, Answer):
                     return decided
@@ -278,13 +278,13 @@ class Membrane:
             inner.listen(answer.arrived)
         return answer
 
-    def _decided(self, crossing: Crossing) -> Answer | Awaitable[Content | None] | None:
+    def _apply_check(self, crossing: Crossing) -> Answer | Awaitable[Content | None] | None:
         """Run the check. Return None to allow the call, or else an answer or an awaitable decision."""
         if self._check is not None:
             try:
                 results = self._check(crossing)
             except Exception as error:  # noqa: BLE001 - it is logged
-                return failed_answer(refusal(error))
+                return failed_answer(check_failure_error(error))
             if results is not None:
                 return results if isinstance(results, Awaitable) else settled_answer(results)
         return None
@@ -295,7 +295,7 @@ class Membrane:
             try:
                 self._done(crossing, error)
             except Exception as failure:  # noqa: BLE001 - it is logged, and no part of the call
-                _runner.Runner.current().failures.tell("a membrane's observer", failure)
+                _runner.Runner.current().failures.record("a membrane's observer", failure)
 
     def revoke(self, reason: str = "the capability was revoked") -> None:
         """Break every capability that was wrapped, and fail the calls in flight."""
@@ -305,7 +305,7 @@ class Membrane:
         for wrapper in list(self._wrappers.values()):
             wrapper.inner = BrokenCap(error)
         for answer in list(self.under_way):
-            answer.cut(error)
+            answer.fail_revoked(error)
 
     def expire(self, seconds: float) -> None:
         """Revoke the membrane after this many seconds."""
@@ -330,18 +330,18 @@ def wrapped_by(cap: Cap) -> tuple[Membrane, Cap] | None:
     return (cap.membrane, cap.inner) if isinstance(cap, _Wrapper) and cap.inward else None
 
 
-def innermost(cap: Cap) -> Cap:
+def unwrap_membranes(cap: Cap) -> Cap:
     """Return the capability behind all membranes."""
     while isinstance(cap, _Wrapper):
         cap = cap.inner.resolved()
     return cap
 
 
-def refusal(error: Exception) -> WetwareError:
+def check_failure_error(error: Exception) -> WetwareError:
     """Return the caller's error for an exception from a check. An unexpected exception is logged."""
     if isinstance(error, WetwareError):
         return error
-    _runner.Runner.current().failures.tell("a membrane's check", error)
+    _runner.Runner.current().failures.record("a membrane's check", error)
     return FailedError("the call was refused")
 
 
@@ -415,7 +415,7 @@ class _ForwardedAnswer(Answer):
             self._crossing.results = content
             membrane.ended(self._crossing, error)
 
-    def cut(self, error: BaseException) -> None:
+    def fail_revoked(self, error: BaseException) -> None:
         """Fail and cancel the call, because the membrane was revoked."""
         inner, self._forwarded_answer = self._forwarded_answer, None
         self._membrane.under_way.discard(self)
@@ -464,9 +464,9 @@ class _PendingCheckAnswer(QueuedAnswer):
         membrane.under_way.add(self)
         membrane.deciding.start()
         self._check_task = asyncio.ensure_future(decision)
-        self._check_task.add_done_callback(self._decided)
+        self._check_task.add_done_callback(self._apply_check)
 
-    def _decided(self, deciding: asyncio.Future[Content | None]) -> None:
+    def _apply_check(self, deciding: asyncio.Future[Content | None]) -> None:
         membrane, crossing = self._membrane, self._crossing
         membrane.deciding.stop()
         membrane.under_way.discard(self)
@@ -477,7 +477,7 @@ class _PendingCheckAnswer(QueuedAnswer):
         if self.done:
             return
         if isinstance(error, Exception):
-            self.settle(None, refusal(error))
+            self.settle(None, check_failure_error(error))
         elif error is not None:
             self.settle(None, error)
         elif (results := deciding.result()) is not None:
@@ -494,7 +494,7 @@ class _PendingCheckAnswer(QueuedAnswer):
             )
             self.link(inner)
 
-    def cut(self, error: BaseException) -> None:
+    def fail_revoked(self, error: BaseException) -> None:
         """Fail the call and cancel its check, because the membrane was revoked."""
         self._membrane.under_way.discard(self)
         self.settle(None, error)

@@ -6,7 +6,7 @@ Invariants:
 2. A `Pipe` has no transport: its owner receives the outgoing bytes and supplies the incoming ones. Guests'
    connections are pipes.
 3. If the owner takes no bytes, a pipe fills only up to its limits: calls then fail with `overloaded`, and
-   `give` accepts no more.
+   `feed` accepts no more.
 """
 
 
@@ -50,9 +50,9 @@ class MemoryLink(Link):
         other._incoming += pieces
         if not other._scheduled:
             other._scheduled = True
-            self.runner.loop.call_soon(other._arrive)
+            self.runner.loop.call_soon(other._deliver_incoming)
 
-    def _arrive(self) -> None:
+    def _deliver_incoming(self) -> None:
         self._scheduled = False
         incoming, self._incoming = self._incoming, []
         if incoming:
@@ -67,11 +67,11 @@ class MemoryLink(Link):
             other._other = None
             if not other._scheduled:
                 other._scheduled = True
-            self.runner.loop.call_soon(other._last)
+            self.runner.loop.call_soon(other._on_peer_closed)
 
-    def _last(self) -> None:
+    def _on_peer_closed(self) -> None:
         if self._incoming:
-            self._arrive()
+            self._deliver_incoming()
         self.ended("the other end has closed the connection")
 
     def kill(self, why: str) -> None:
@@ -96,8 +96,8 @@ class Pipe(Link):
         bootstrap: returns the bootstrap capability for the peer.
         options: the connection's options; a pipe has no keep-alive.
         put: takes all the given bytes for the peer, and returns whether it accepts more. After it returns
-            False, it gets only the final bytes, until `relieve` is called.
-        changed: called when `open_to_read` or `at_end` changes, or `waiting` changes while `put` is full.
+            False, it gets only the final bytes, until `resume_sending` is called.
+        changed: called when `accepts_input` or `at_end` changes, or `waiting` changes while `put` is full.
     """
 
     def __init__(
@@ -116,18 +116,18 @@ class Pipe(Link):
         self._shut = False
         self._open = True
 
-    def give(self, data: bytes) -> bool:
+    def feed(self, data: bytes) -> bool:
         """Receive bytes from the peer; return whether more are accepted now.
 
         After False, wait for `changed` before giving more.
         """
         if not self._shut:
-            self._take(self.peer.feed, data)
+            self._process_input(self.peer.feed, data)
         return not self._shut and (not self.peer.held or self.wants_more)
 
     @property
-    def open_to_read(self) -> bool:
-        """Whether `give` accepts bytes now."""
+    def accepts_input(self) -> bool:
+        """Whether `feed` accepts bytes now."""
         return not self._shut and self.wants_more
 
     @property
@@ -140,7 +140,7 @@ class Pipe(Link):
         """Whether the pipe has ended."""
         return self._shut
 
-    def relieve(self) -> None:
+    def resume_sending(self) -> None:
         """Resume sending: `put` accepts bytes again."""
         self._full = False
         self.peer.encoder.probe = None
@@ -162,7 +162,7 @@ class Pipe(Link):
             self.peer.encoder.probe = self._held.__len__
 
     def steer(self) -> None:
-        was_open, self._open = self._open, self.open_to_read
+        was_open, self._open = self._open, self.accepts_input
         if self._open and not was_open:
             self._changed()
 

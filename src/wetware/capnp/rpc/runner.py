@@ -26,14 +26,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp import client, hooks
 from wetware.capnp.pending import set_shortcut
-from wetware.capnp.rpc.carrier import Carrier, failed, finished
-from wetware.capnp.rpc.core.agenda import Agenda
+from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.rpc.failures import FailureLog
-from wetware.capnp.rpc.streaming_order import is_serial, order_of
-from wetware.capnp.rpc.turns import Turns
+from wetware.capnp.rpc.handler_task import HandlerTask, settle_with_error, settle_with_result
+from wetware.capnp.rpc.streaming_order import is_serial, streaming_order_of
+from wetware.capnp.rpc.turns import WriteBatcher
 from wetware.capnp.wire.message import MessageBuilder
 
 if TYPE_CHECKING:
@@ -74,13 +74,13 @@ class Runner:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
-        self.agenda = Agenda(self._wake)
+        self.agenda = CallbackQueue(self._wake)
         self.buffer = memoryview(bytearray(256 << 10))
-        self._carrier: Carrier | None = None
+        self._carrier: HandlerTask | None = None
         self._scheduled = False
         self._ident = threading.get_ident()
         self.failures = FailureLog(log)
-        self.turns = Turns(loop, self.agenda)
+        self.turns = WriteBatcher(loop, self.agenda)
 
     @staticmethod
     def current() -> Runner:
@@ -95,7 +95,7 @@ class Runner:
         return runner
 
     @property
-    def is_here(self) -> bool:
+    def is_on_current_loop(self) -> bool:
         """Whether the runner's event loop is running in this thread.
 
         This avoids `get_running_loop`, which makes a system call.
@@ -109,7 +109,7 @@ class Runner:
         self._scheduled = True
         try:
             if threading.get_ident() == self._ident:
-                self.turns.soon(self._run)
+                self.turns.call_soon(self._run)
             else:
                 self.loop.call_soon_threadsafe(self._run)
         except RuntimeError:
@@ -138,7 +138,7 @@ class Runner:
         loop = self.loop
         carrier = self._carrier
         if carrier is None or carrier.parked.done():
-            carrier = Carrier(loop, self.failures)
+            carrier = HandlerTask(loop, self.failures)
             self._carrier = carrier
         task, context = carrier.task, carrier.context
         outer = asyncio.current_task(loop)
@@ -152,26 +152,26 @@ class Runner:
             if result.__class__ is MessageBuilder:
                 call.finish(result, None)
             else:
-                finished(call, result)
+                settle_with_result(call, result)
             if context != carrier.base:
                 carrier.parked.cancel()
                 self._carrier = None
         except BaseException as error:  # noqa: BLE001 - rule 3
             serial = is_serial(call)
-            failed(call, error, self.failures)
+            settle_with_error(call, error, self.failures)
             if serial:
-                order_of(cap).end(call.failure)
+                streaming_order_of(cap).end(call.failure)
             if context != carrier.base:
                 carrier.parked.cancel()
                 self._carrier = None
         else:
             self._carrier = None
             if is_serial(call):
-                carrier.streaming = order_of(cap)
+                carrier.streaming = streaming_order_of(cap)
                 carrier.streaming.begin()
             carrier.adopt(handler, waits_for, call)
             if call.unwanted:
-                self.agenda.post(LocalCall.reconsider, call)
+                self.agenda.post(LocalCall.cancel_if_unused, call)
         finally:
             _leave(loop, task)
             if outer is not None:
@@ -182,7 +182,7 @@ class Runner:
         try:
             server.released()
         except Exception as error:  # noqa: BLE001 - it is logged, and its peer gone
-            self.failures.tell(f"{type(server).__qualname__}.released", error)
+            self.failures.record(f"{type(server).__qualname__}.released", error)
 
 
 _cached_runner: list[Runner | None] = [None]
@@ -199,7 +199,7 @@ def _unknown_method_error(server: Any, call: LocalCall) -> UnimplementedError:
 def hook_for(server: hooks.ServerBase) -> LocalCap:
     """Return the capability of a local object; the same one for as long as it is referenced."""
     runner = _cached_runner[0]
-    if runner is None or not runner.is_here:
+    if runner is None or not runner.is_on_current_loop:
         runner = Runner.current()
     known = getattr(server, "_wetware_cap", None)
     cap = known() if known is not None else None

@@ -7,7 +7,8 @@ Invariants:
 1. It behaves like an asyncio transport: an exception in the protocol ends the connection, and
    `connection_lost` is called once, last, in its own loop iteration.
 2. Bytes that the kernel does not accept immediately are copied, buffered, and sent in order.
-3. A socket has one owner: `take_over` closes the previous transport without notifying its protocol.
+3. A socket has one owner: `from_asyncio_transport` closes the previous transport without notifying its
+   protocol.
 
 Tests: `tests/capnp/test_socket_transport.py`.
 """
@@ -21,7 +22,7 @@ from collections import deque
 from contextlib import suppress
 from typing import Any, Final
 
-__all__ = ["SocketTransport", "take_over"]
+__all__ = ["SocketTransport", "from_asyncio_transport"]
 
 _HIGH_WATER_BYTES: Final = 64 << 10
 """The default high-water mark of the write buffer, in bytes."""
@@ -73,7 +74,7 @@ class SocketTransport:
         if self._initial_bytes is not None:
             self._loop.call_soon(self._start_reading)
 
-    def hand_on(self, received: bytes) -> None:
+    def defer_to_next_protocol(self, received: bytes) -> None:
         """Pause reading until a new protocol is set, and then deliver `received` to that protocol first."""
         self.pause_reading()
         self._initial_bytes = received
@@ -267,7 +268,7 @@ class SocketTransport:
             self._sock.close()
 
 
-def take_over(transport: Any) -> Any:
+def from_asyncio_transport(transport: Any) -> Any:
     """Move the socket of an asyncio transport to a `SocketTransport`, which does not read yet.
 
     Return the transport unchanged if it has unsent bytes, or is not a plain socket (TLS, a guest's channel).

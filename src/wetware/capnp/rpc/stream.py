@@ -28,28 +28,36 @@ if TYPE_CHECKING:
     from wetware.capnp import hooks
     from wetware.capnp.client import Client
 
-__all__ = ["WINDOW", "Streamed", "drained", "null_error", "room_for", "set_window", "start_stream"]
+__all__ = [
+    "DEFAULT_WINDOW_BYTES",
+    "StreamingCall",
+    "drained",
+    "null_error",
+    "set_window",
+    "start_stream",
+    "window_waiter",
+]
 
-WINDOW: Final = 256 << 10
+DEFAULT_WINDOW_BYTES: Final = 256 << 10
 """The default window in bytes; see `set_window`."""
 
 
-class _Flow:
+class _FlowControl:
     """The flow control state of one capability."""
 
     __slots__ = ("__weakref__", "bytes", "error", "waiting", "window")
 
     def __init__(self) -> None:
         self.bytes = 0
-        self.window = WINDOW
+        self.window = DEFAULT_WINDOW_BYTES
         self.error: BaseException | None = None
         self.waiting: deque[tuple[int, asyncio.Future[None]]] = deque()
 
     def sent(self, answer: hooks.Answer, size: int) -> None:
         self.bytes += size
-        answer.listen(lambda answer: self._answered(answer, size))
+        answer.listen(lambda answer: self._on_response(answer, size))
 
-    def _answered(self, answer: hooks.Answer, size: int) -> None:
+    def _on_response(self, answer: hooks.Answer, size: int) -> None:
         self.bytes -= size
         if self.error is None:
             self.error = answer.failure
@@ -69,22 +77,22 @@ class _Flow:
             raise type(self.error)(*self.error.args)
 
 
-_flows: weakref.WeakKeyDictionary[hooks.Hook, _Flow] = weakref.WeakKeyDictionary()
+_flows: weakref.WeakKeyDictionary[hooks.Hook, _FlowControl] = weakref.WeakKeyDictionary()
 
 
-def _flow(hook: hooks.Hook) -> _Flow:
+def _flow_control_of(hook: hooks.Hook) -> _FlowControl:
     flow = _flows.get(hook)
     if flow is None:
-        flow = _flows[hook] = _Flow()
+        flow = _flows[hook] = _FlowControl()
     return flow
 
 
-class Streamed(Awaitable[None]):
+class StreamingCall(Awaitable[None]):
     """A streaming call in flight. Await it to wait for space in the window."""
 
     __slots__ = ("_flow",)
 
-    def __init__(self, flow: _Flow) -> None:
+    def __init__(self, flow: _FlowControl) -> None:
         self._flow = flow
 
     def __await__(self) -> Generator[None, None, None]:
@@ -95,21 +103,21 @@ def start_stream(
     hook: hooks.Hook, interface_id: int, method_id: int, content: hooks.Content
 ) -> Awaitable[None]:
     """Send a streaming call."""
-    flow = _flow(hook)
+    flow = _flow_control_of(hook)
     if flow.error is None:
         size = sum(map(len, content.segments_for_sending()))
         flow.sent(hook.send(interface_id, method_id, content, 1), size)
-    return Streamed(flow)
+    return StreamingCall(flow)
 
 
 def set_window(client: Client, window: int) -> None:
     """Set the flow control window of a capability, in bytes."""
     hook = client._hook  # noqa: SLF001 - the seam between clients and their hooks
     if hook is not None:
-        _flow(hook).window = window
+        _flow_control_of(hook).window = window
 
 
-def room_for(client: Client) -> Streamed:
+def window_waiter(client: Client) -> StreamingCall:
     """Return a reusable awaitable that waits for space in the capability's window.
 
     Raises:
@@ -118,7 +126,7 @@ def room_for(client: Client) -> Streamed:
     hook = client._hook  # noqa: SLF001 - the seam between clients and their hooks
     if hook is None:
         raise null_error(client)
-    return Streamed(_flow(hook))
+    return StreamingCall(_flow_control_of(hook))
 
 
 async def drained(client: Client) -> None:
@@ -132,7 +140,7 @@ async def drained(client: Client) -> None:
 class _DrainWaiter(Awaitable[None]):
     __slots__ = ("_flow",)
 
-    def __init__(self, flow: _Flow) -> None:
+    def __init__(self, flow: _FlowControl) -> None:
         self._flow = flow
 
     def __await__(self) -> Generator[None, None, None]:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from wetware.capnp.rpc.core.local import Host, LocalCall, LocalCap
 
-__all__ = ["StreamingOrder", "is_serial", "order_of"]
+__all__ = ["StreamingOrder", "is_serial", "streaming_order_of"]
 
 
 def is_serial(call: LocalCall) -> bool:
@@ -34,7 +34,7 @@ def is_serial(call: LocalCall) -> bool:
     return method is not None and method.streaming
 
 
-def order_of(cap: LocalCap) -> StreamingOrder:
+def streaming_order_of(cap: LocalCap) -> StreamingOrder:
     """Return an object's streaming state, creating it on first use."""
     if cap.streaming is None:
         cap.streaming = StreamingOrder(cap.host)

@@ -29,7 +29,7 @@ from wetware.base.native import mypyc_attr
 from wetware.capnp.rpc.core.limits import Limits
 from wetware.capnp.rpc.core.peer import Peer
 from wetware.capnp.rpc.exceptions import DisconnectedError
-from wetware.capnp.rpc.socket_transport import SocketTransport, take_over
+from wetware.capnp.rpc.socket_transport import SocketTransport, from_asyncio_transport
 from wetware.capnp.rpc.stream_protocol import StreamProtocol
 
 if TYPE_CHECKING:
@@ -126,9 +126,9 @@ class Link:
 
     def receive(self, data: bytes) -> None:
         """Handle bytes that the transport has read."""
-        self._take(self.peer.feed, data)
+        self._process_input(self.peer.feed, data)
 
-    def _take(self, give: Callable[[Any, int], bool], what: Any) -> None:
+    def _process_input(self, give: Callable[[Any, int], bool], what: Any) -> None:
         """Pass received bytes to the core, and run the resulting callbacks."""
         turns = self.runner.turns
         within, turns.reading = turns.reading, True
@@ -145,13 +145,13 @@ class Link:
         finally:
             turns.reading = within
             if not within:
-                turns.settle()
+                turns.run_callbacks()
 
     @property
     def blocked(self) -> bool:
         """Whether reading is paused because the peer does not read its answers."""
         encoder = self.peer.encoder
-        return bool(encoder.backlog) and encoder.answers_waiting > self.options.limits.pause_bytes
+        return bool(encoder.backlog) and encoder.queued_result_bytes > self.options.limits.pause_bytes
 
     @property
     def wants_more(self) -> bool:
@@ -163,7 +163,7 @@ class Link:
         """Continue with queued messages: the transport has written its buffer."""
         if self.peer.held and not self._work_scheduled and not self.blocked:
             self._work_scheduled = True
-            self.runner.loop.call_soon(self._work)
+            self.runner.loop.call_soon(self._process_queued)
         self.steer()
 
     def ended(self, why: str) -> None:
@@ -194,7 +194,7 @@ class Link:
         if peer.encoder.urgent:
             self.flush()
         if peer.connection.answers.finished:
-            peer.tidy()
+            peer.release_finished_exports()
         if peer.encoder.pieces:
             self._wake()
         if peer.connection.error is not None:
@@ -203,16 +203,16 @@ class Link:
         if more:
             if not self._work_scheduled and not self.blocked:
                 self._work_scheduled = True
-                self.runner.loop.call_soon(self._work)
+                self.runner.loop.call_soon(self._process_queued)
             self.steer()
 
-    def _work(self) -> None:
+    def _process_queued(self) -> None:
         self._work_scheduled = False
         if self.blocked:
             return
         self._handling = True
         try:
-            more = self.peer.work(self.options.messages_per_turn)
+            more = self.peer.process_queued(self.options.messages_per_turn)
         finally:
             self._handling = False
         self._after(more=more)
@@ -273,7 +273,7 @@ class StreamLink(Link):
 
     def connection_made(self, transport: asyncio.BaseTransport | SocketTransport) -> None:
         """Start using a connected transport."""
-        taken = take_over(transport)
+        taken = from_asyncio_transport(transport)
         if isinstance(taken, SocketTransport):
             taken.set_protocol(self)
             taken.resume_reading()
@@ -296,7 +296,7 @@ class StreamLink(Link):
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
         """Return the buffer for the next read."""
-        room = self.peer.room()
+        room = self.peer.receive_buffer()
         self._direct = room is not None
         return self.runner.buffer if room is None else room
 
@@ -305,9 +305,9 @@ class StreamLink(Link):
         self._received_since_check = True
         self.runner.turns.begin_read()
         if self._direct:
-            self._take(self.peer.filled, nbytes)
+            self._process_input(self.peer.buffer_updated, nbytes)
         else:
-            self._take(self.peer.feed, bytes(self.runner.buffer[:nbytes]))
+            self._process_input(self.peer.feed, bytes(self.runner.buffer[:nbytes]))
         if self._coalescing is not None:
             if len(self._questions.entries) <= _COALESCE_MIN_ANSWERS:
                 self._stop_coalescing()
@@ -435,7 +435,7 @@ class StreamLink(Link):
             self.silent = before + tick
             if before < options.keep_alive <= self.silent:
                 peer.encoder.ping()
-        partial = peer.partial
+        partial = peer.partial_message_bytes
         self._partial_message_seconds = (
             self._partial_message_seconds + tick if partial and peer.messages_in == self._messages else 0.0
         )

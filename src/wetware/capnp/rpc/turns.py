@@ -2,9 +2,9 @@
 
 Invariants:
 
-1. A callback that is scheduled while messages are handled (`soon`) runs right after them, in the same loop
-   iteration, if the loop has nothing else ready; otherwise in its own iteration. So a call and its answer
-   take one iteration.
+1. A callback that is scheduled while messages are handled (`call_soon`) runs right after them, in the same
+   loop iteration, if the loop has nothing else ready; otherwise in its own iteration. So a call and its
+   answer take one iteration.
 2. If the read is the iteration's last callback, the tasks that its messages wake also run right after them.
    So sequential calls take one iteration each.
 3. A connection writes once per iteration, before the loop waits. If a task is about to wait for an answer and
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     import asyncio
     from collections.abc import Callable
 
-    from wetware.capnp.rpc.core.agenda import Agenda
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
 
-__all__ = ["Turns"]
+__all__ = ["WriteBatcher"]
 
 _MAX_CALLBACKS_PER_READ: Final = 16
 """The maximum number of callbacks run after one read, so that a chain of them cannot starve the loop."""
@@ -38,7 +38,7 @@ class _Flushable(Protocol):
         """Write the pending output."""
 
 
-class Turns:
+class WriteBatcher:
     """Batches the writes of one event loop.
 
     Args:
@@ -52,7 +52,7 @@ class Turns:
 
     __slots__ = ("_agenda", "_callbacks", "_flush_due", "_loop", "_pending_writers", "last", "reading")
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, agenda: Agenda) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, agenda: CallbackQueue) -> None:
         self._loop = loop
         self._agenda = agenda
         self._callbacks = TurnCallbacks(loop, "unexpected error while processing a message")
@@ -65,14 +65,14 @@ class Turns:
         """Record whether this read is the iteration's last callback."""
         self.last = not (self.reading or self._callbacks.ready)
 
-    def soon(self, what: Callable[[], object]) -> None:
+    def call_soon(self, what: Callable[[], object]) -> None:
         """Schedule a callback before the loop waits (rule 1)."""
         if self.reading:
             self._callbacks.pending.append(what)
         else:
             self._loop.call_soon(what)
 
-    def settle(self) -> None:
+    def run_callbacks(self) -> None:
         """Run the scheduled callbacks after the messages of one read, and the tasks that they woke."""
         callbacks = self._callbacks
         pending, ready = callbacks.pending, callbacks.ready
@@ -101,7 +101,7 @@ class Turns:
         self._pending_writers.append(connection)
         if not self._flush_due:
             self._flush_due = True
-            self.soon(self._flush_due_now)
+            self.call_soon(self._flush_due_now)
 
     def _flush_due_now(self) -> None:
         self._flush_due = False

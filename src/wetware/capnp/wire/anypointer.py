@@ -105,4 +105,4 @@ def _copy(m: Arena, s: bytearray, p: int, value: AnyPointerReader | ListReader[A
     if isinstance(value, AnyPointerReader):
         copy_pointer(m, s, p, value._m, value._s, value._p, value._d)
     else:
-        copy_list(m, s, p, value._m, value._found(), value._d)
+        copy_list(m, s, p, value._m, value._location(), value._d)

@@ -130,7 +130,7 @@ class Arena:
                     return high
         return capability_index(self, path)
 
-    def charge_large(self, _segment: Segment, _pointer: int, words: int) -> None:
+    def charge_traversal(self, _segment: Segment, _pointer: int, words: int) -> None:
         """Do nothing: locally built messages need no traversal limit."""
         self.budget -= words
 

@@ -10,7 +10,7 @@ from wetware.base.native import mypyc_attr
 from wetware.capnp.errors import refusal
 from wetware.capnp.wire.anypointer import AnyPointerBuilder
 from wetware.capnp.wire.arena import Arena
-from wetware.capnp.wire.pointers import clear, place, point, put_bytes, put_cap
+from wetware.capnp.wire.pointers import allocate_and_point, clear, put_bytes, put_cap, write_pointer
 from wetware.capnp.wire.segments import WORD, pack_pointer
 from wetware.capnp.wire.struct_builder import B, StructBuilder, get_struct, new_struct
 
@@ -22,15 +22,15 @@ if TYPE_CHECKING:
 __all__ = [
     "MessageBuilder",
     "StructBuilder",
+    "allocate_and_point",
     "clear",
     "get_struct",
     "new_message",
     "new_struct",
-    "place",
-    "point",
     "put_bytes",
     "put_cap",
     "refusal",
+    "write_pointer",
 ]
 
 
@@ -59,7 +59,7 @@ class MessageBuilder(Arena):
 
 def new_message(kind: type[B], fields: Mapping[str, object] | None = None) -> B:
     """Create a message with a root struct of type `kind`, set these fields, and return the struct."""
-    image, pointers, end = _IMAGES.get(kind) or root_image(kind)
+    image, pointers, end = _ROOT_TEMPLATES.get(kind) or root_template(kind)
     m = MessageBuilder(image)
     made = kind(m, m.segment, 16, pointers, end, 64)
     if fields:
@@ -67,13 +67,13 @@ def new_message(kind: type[B], fields: Mapping[str, object] | None = None) -> B:
     return made
 
 
-_IMAGES: dict[type[StructBuilder], tuple[bytes, int, int]] = {}
+_ROOT_TEMPLATES: dict[type[StructBuilder], tuple[bytes, int, int]] = {}
 
 
-def root_image(kind: type[StructBuilder]) -> tuple[bytes, int, int]:
+def root_template(kind: type[StructBuilder]) -> tuple[bytes, int, int]:
     """Return a message image with a zeroed root struct, and the start and end of its pointer section."""
     dw, pw = kind._size
     start = bytearray(16 + ((dw + pw) << 3))
     pack_pointer(start, 8, 0 if dw or pw else -4, dw | pw << 16)
-    image = _IMAGES[kind] = bytes(start), 16 + (dw << 3), len(start)
+    image = _ROOT_TEMPLATES[kind] = bytes(start), 16 + (dw << 3), len(start)
     return image

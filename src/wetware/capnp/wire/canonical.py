@@ -21,12 +21,12 @@ from wetware.capnp.errors import DecodeError
 from wetware.capnp.wire.arena import Arena
 from wetware.capnp.wire.list_at import COMPOSITE, list_at
 from wetware.capnp.wire.message_reader import struct_at
-from wetware.capnp.wire.pointers import follow, place
+from wetware.capnp.wire.pointers import allocate_and_point, follow
 from wetware.capnp.wire.reader import StructReader
 from wetware.capnp.wire.segments import WORD, pack_pointer, unpack_pointer
 
 if TYPE_CHECKING:
-    from wetware.capnp.wire.list_at import Found
+    from wetware.capnp.wire.list_at import ListLocation
     from wetware.capnp.wire.message_reader import MessageReader
     from wetware.capnp.wire.segments import Segment
 
@@ -57,7 +57,7 @@ def truncated_sizes(value: StructReader) -> tuple[int, int]:
 def put_struct(out: Arena, p: int, value: StructReader) -> None:
     """Write a struct and store it in the pointer at byte `p`."""
     dw, pw = truncated_sizes(value)
-    s, o = place(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
+    s, o = allocate_and_point(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
     fill(out, s, o, dw, pw, value)
 
 
@@ -87,12 +87,12 @@ def put_pointer(out: Arena, p: int, m: MessageReader | Arena, s: Segment, at: in
         raise DecodeError("a capability has no canonical form")
 
 
-def put_list(out: Arena, p: int, m: MessageReader | Arena, found: Found, depth: int) -> None:
+def put_list(out: Arena, p: int, m: MessageReader | Arena, found: ListLocation, depth: int) -> None:
     """Write a list and store it in the null pointer at byte `p`."""
     source, start, n, step, dw, pw, code = found
     if code != COMPOSITE:
         size = (n + 7) >> 3 if code == 1 else n * step
-        s, o = place(out, out.segment, p, (size + 7) & ~7, 1, n << 3 | code)
+        s, o = allocate_and_point(out, out.segment, p, (size + 7) & ~7, 1, n << 3 | code)
         if code == 6:
             for at in range(0, size, WORD):
                 put_pointer(out, o + at, m, source, start + at, depth)
@@ -111,7 +111,7 @@ def put_list(out: Arena, p: int, m: MessageReader | Arena, found: Found, depth: 
         more, further = truncated_sizes(element(e))
         data, pointers = max(data, more), max(pointers, further)
     size = n * (data + pointers)
-    s, o = place(out, out.segment, p, WORD + size, 1, size & ~7 | 7)
+    s, o = allocate_and_point(out, out.segment, p, WORD + size, 1, size & ~7 | 7)
     pack_pointer(s, o, n << 2 if n < 1 << 29 else (n << 2) - (1 << 32), data >> 3 | pointers >> 3 << 16)
     o += WORD
     for e in places:

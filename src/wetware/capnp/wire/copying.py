@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.capnp.errors import refusal
 from wetware.capnp.wire.arena import Arena
-from wetware.capnp.wire.list_at import COMPOSITE, Found, list_at
+from wetware.capnp.wire.list_at import COMPOSITE, ListLocation, list_at
 from wetware.capnp.wire.lists import ListReader
 from wetware.capnp.wire.message_reader import struct_at
-from wetware.capnp.wire.pointers import cap_at, clear, follow, place, point
+from wetware.capnp.wire.pointers import allocate_and_point, cap_at, clear, follow, write_pointer
 from wetware.capnp.wire.reader import StructReader
 from wetware.capnp.wire.segments import pack_pointer, unpack_pointer
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.segments import Segment
     from wetware.capnp.wire.struct_builder import StructBuilder
 
-__all__ = ["copy_into", "copy_pointer", "copy_struct", "detached", "move_struct", "snapshot", "wipe"]
+__all__ = ["copy_if_aliased", "copy_into", "copy_pointer", "copy_struct", "move_struct", "snapshot", "wipe"]
 
 B = TypeVar("B", bound="StructBuilder")
 R = TypeVar("R", bound=StructReader)
@@ -59,7 +59,7 @@ def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
             return
     dw = (value._p - value._o + 7) >> 3
     pw = (value._e - value._p) >> 3
-    t, o = place(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
+    t, o = allocate_and_point(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
     q = o + (dw << 3)
     copy_fields(m, t, o, q, q + (pw << 3), value)
 
@@ -84,14 +84,14 @@ def copy_into(target: StructBuilder, value: object) -> None:
     copy_fields(m, t, o, q, e, value)
 
 
-def detached(m: Arena, value: Any) -> Any:
+def copy_if_aliased(m: Arena, value: Any) -> Any:
     """Return `value`, copying any parts that are in message `m` and could be overwritten."""
     if isinstance(value, dict):
-        return {key: detached(m, inner) for key, inner in value.items()}
+        return {key: copy_if_aliased(m, inner) for key, inner in value.items()}
     if isinstance(value, ListReader):
-        return [detached(m, element) for element in value] if value._m is m else value
+        return [copy_if_aliased(m, element) for element in value] if value._m is m else value
     if isinstance(value, (list, tuple)):
-        return [detached(m, element) for element in value]
+        return [copy_if_aliased(m, element) for element in value]
     if isinstance(value, StructReader):
         return snapshot(value) if value._m is m else value
     return value
@@ -146,14 +146,14 @@ def copy_list(
     t: bytearray,
     at: int,
     source: MessageReader | Arena,
-    found: Found,
+    found: ListLocation,
     depth: int,
 ) -> None:
     """Copy a list, preserving its encoding."""
     s, o, n, step, dw, pw, code = found
     if code == COMPOSITE:
         size = n * step
-        t, to = place(m, t, at, size + 8, 1, size & ~7 | 7)
+        t, to = allocate_and_point(m, t, at, size + 8, 1, size & ~7 | 7)
         pack_pointer(t, to, n - (1 << 30) << 2 if n >> 29 else n << 2, dw >> 3 | pw >> 3 << 16)
         to += 8
         if not pw:
@@ -174,7 +174,7 @@ def copy_list(
         t += bytes(-size & 7)
         pack_pointer(t, at, (start - at - 8) >> 1 | 1, n << 3 | code)
         return
-    t, to = place(m, t, at, (size + 7) & ~7, 1, n << 3 | code)
+    t, to = allocate_and_point(m, t, at, (size + 7) & ~7, 1, n << 3 | code)
     if code == 6:
         for i in range(0, size, 8):
             copy_pointer(m, t, to + i, source, s, o + i, depth)
@@ -192,5 +192,5 @@ def move_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: i
     e = q + (pw << 3)
     copy_fields(m, t, o, q, e, found)
     clear(m, s, p)
-    point(m, s, p, t, o, 0, dw | pw << 16)
+    write_pointer(m, s, p, t, o, 0, dw | pw << 16)
     return kind(m, t, o, q, e, 64)

@@ -29,7 +29,7 @@ __all__ = ["Framer", "frame", "read_message", "read_message_from", "segment_byte
 
 
 # the offset of the root in a single-segment builder
-ROOT = 2 * WORD
+ROOT_STRUCT_OFFSET = 2 * WORD
 
 
 def frame(message: Arena | MessageReader | StructReader) -> bytearray:
@@ -42,9 +42,9 @@ def frame(message: Arena | MessageReader | StructReader) -> bytearray:
     if isinstance(message, StructReader):
         struct = message
         message = struct._m
-        if not (struct._o == ROOT and isinstance(message, Arena) and message.more is None) and not is_root(
-            struct
-        ):
+        if not (
+            struct._o == ROOT_STRUCT_OFFSET and isinstance(message, Arena) and message.more is None
+        ) and not is_root(struct):
             message = snapshot(struct)._m
     if isinstance(message, Arena) and message.more is None:
         framed = bytearray(message.segment)

@@ -6,14 +6,19 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.capnp.errors import DecodeError
 from wetware.capnp.wire.pointers import follow
-from wetware.capnp.wire.segments import LARGE, over_budget, too_deep, unpack_pointer
+from wetware.capnp.wire.segments import (
+    LARGE_OBJECT_WORDS,
+    nesting_limit_error,
+    traversal_limit_error,
+    unpack_pointer,
+)
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.arena import Arena
     from wetware.capnp.wire.message_reader import MessageReader
     from wetware.capnp.wire.segments import Segment
 
-__all__ = ["COMPOSITE", "Found", "list_at"]
+__all__ = ["COMPOSITE", "ListLocation", "list_at"]
 
 # Data and pointer bytes per element, by size code. Bits (code 1) count as zero bytes.
 DATA_BYTES_BY_SIZE_CODE: Final = (0, 0, 1, 2, 4, 8, 0)
@@ -21,10 +26,10 @@ COMPOSITE: Final = 7
 EMPTY_ELEMENT_COST: Final = 64
 """The traversal cost in words of a zero-size element. A tiny message could claim millions of them."""
 
-Found = tuple["Segment", int, int, int, int, int, int]
+ListLocation = tuple["Segment", int, int, int, int, int, int]
 
 
-def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found | None:
+def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLocation | None:
     """Follow the list pointer at byte `p` of segment `s`.
 
     Returns:
@@ -78,12 +83,12 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found |
         if o + (words << 3) > len(s):
             raise DecodeError("list pointer is out of bounds")
         words = words + 1 if code else n * EMPTY_ELEMENT_COST + 1
-    if words <= LARGE:
+    if words <= LARGE_OBJECT_WORDS:
         m.budget -= words
         if m.budget < 0:
-            raise over_budget()
+            raise traversal_limit_error()
     else:
-        m.charge_large(at, start, words)
+        m.charge_traversal(at, start, words)
     if depth <= 0:
-        raise too_deep()
+        raise nesting_limit_error()
     return s, o, n, step, dw, pw, code

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.errors import refusal
-from wetware.capnp.wire.copying import copy_into, detached, wipe
+from wetware.capnp.wire.copying import copy_if_aliased, copy_into, wipe
 from wetware.capnp.wire.lists import (
     AnyPointerList,
     BoolList,
@@ -146,7 +146,7 @@ class StructListBuilder(StructList[T], ListBuilder[T]):
     def _put(self, index: int, value: Any) -> None:
         element: Any = self._get(index)
         if isinstance(value, dict):
-            value = detached(self._m, value)
+            value = copy_if_aliased(self._m, value)
             wipe(element)
             element._fill(**value)
         else:

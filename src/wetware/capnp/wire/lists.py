@@ -19,12 +19,12 @@ from collections.abc import Iterator, Sequence
 from struct import unpack_from
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
-from wetware.capnp.wire.notation import joined, value_text
+from wetware.capnp.wire.notation import join_truncated, value_text
 from wetware.capnp.wire.pointers import blob_at, cap_at, text_of
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.arena import Arena
-    from wetware.capnp.wire.list_at import Found
+    from wetware.capnp.wire.list_at import ListLocation
     from wetware.capnp.wire.message_reader import AnyPointerReader, MessageReader
 
 __all__ = ["ListReader"]
@@ -46,7 +46,7 @@ class ListReader(Base[T]):
 
     __slots__ = ("_c", "_d", "_dw", "_m", "_n", "_o", "_pw", "_s", "_step", "_t")
 
-    def __init__(self, kind: Any, m: MessageReader | Arena, found: Found | None, depth: int) -> None:
+    def __init__(self, kind: Any, m: MessageReader | Arena, found: ListLocation | None, depth: int) -> None:
         self._t = kind
         self._m = m
         self._d = depth
@@ -86,7 +86,7 @@ class ListReader(Base[T]):
         return f"<{type(self).__name__} of {self._n}>"
 
     def __str__(self) -> str:
-        return joined((value_text(value) for value in self), "[]")
+        return join_truncated((value_text(value) for value in self), "[]")
 
     def _get(self, index: int) -> T:
         raise NotImplementedError
@@ -102,7 +102,7 @@ class ListReader(Base[T]):
         """Return the number of elements that equal `value`."""
         return sum(element == value for element in self)
 
-    def _found(self) -> Found:
+    def _location(self) -> ListLocation:
         """Return the list's location, in the form that `list_at` returns."""
         return self._s, self._o, self._n, self._step, self._dw, self._pw, self._c
 

@@ -19,16 +19,16 @@ from wetware.capnp.errors import DecodeError, EncodeError, refusal
 from wetware.capnp.wire import listbuilders as build
 from wetware.capnp.wire import lists as read
 from wetware.capnp.wire.anypointer import AnyPointerBuilder, AnyPointerReader
-from wetware.capnp.wire.copying import detached
+from wetware.capnp.wire.copying import copy_if_aliased
 from wetware.capnp.wire.enums import CapnpEnum, enum_number
 from wetware.capnp.wire.list_at import list_at
 from wetware.capnp.wire.message_reader import MessageReader
-from wetware.capnp.wire.pointers import place
+from wetware.capnp.wire.pointers import allocate_and_point
 from wetware.capnp.wire.segments import WORD, pack_pointer, unpack_pointer
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.arena import Arena
-    from wetware.capnp.wire.list_at import Found
+    from wetware.capnp.wire.list_at import ListLocation
     from wetware.capnp.wire.listbuilders import ListBuilder
     from wetware.capnp.wire.lists import ListReader
     from wetware.capnp.wire.reader import StructReader
@@ -67,11 +67,11 @@ class ListType(Generic[T]):
     def __repr__(self) -> str:
         return self.name
 
-    def fits(self, found: Found) -> bool:
+    def fits(self, found: ListLocation) -> bool:
         """Whether a list of this encoding may be read as this type."""
         return found[4] >= self.data and found[5] >= self.pointers and found[6] != 1
 
-    def find(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> Found | None:
+    def find(self, m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLocation | None:
         """Follow the pointer and check the element type."""
         found = list_at(m, s, p, depth)
         if found is not None and not self.fits(found):
@@ -116,7 +116,7 @@ class ListType(Generic[T]):
         """Allocate a list of `count` elements at the pointer at byte `p`."""
         check_count(count)
         size, dw, pw, step = ENCODINGS[self.wire]
-        t, o = place(m, s, p, (count * size + 63) >> 6 << 3, 1, count << 3 | self.wire)
+        t, o = allocate_and_point(m, s, p, (count * size + 63) >> 6 << 3, 1, count << 3 | self.wire)
         return self.list_builder(self, m, (t, o, count, step, dw, pw, self.wire), 64)
 
     def write_at(self, m: Arena, s: bytearray, p: int, values: Any) -> None:
@@ -124,7 +124,7 @@ class ListType(Generic[T]):
         if values.__class__ is not list:
             values = as_sized_collection(values, self)
         if self.nested and (isinstance(values, read.ListReader) or s[p : p + 8] != EMPTY_POINTER):
-            values = detached(m, values)
+            values = copy_if_aliased(m, values)
         made = self.init_at(m, s, p, len(values))
         put = made._put_new
         for index, value in enumerate(values):
@@ -166,7 +166,7 @@ class VoidListType(ListType[None]):
     list_reader = read.VoidList
     list_builder = build.VoidListBuilder
 
-    def fits(self, found: Found) -> bool:  # noqa: ARG002 - only the length is read
+    def fits(self, found: ListLocation) -> bool:  # noqa: ARG002 - only the length is read
         """Accept any list, since only its length is read."""
         return True
 
@@ -179,7 +179,7 @@ class BoolListType(ListType[bool]):
     list_reader = read.BoolList
     list_builder = build.BoolListBuilder
 
-    def fits(self, found: Found) -> bool:
+    def fits(self, found: ListLocation) -> bool:
         """Accept only bit lists: the format has no upgrade from or to them."""
         return found[6] == 1
 
@@ -205,7 +205,7 @@ class ScalarListType(ListType[T]):
         values = as_sized_collection(values, self)
         n = len(values)
         check_count(n)
-        t, o = place(m, s, p, (n * self.size + 7) & ~7, 1, n << 3 | self.wire)
+        t, o = allocate_and_point(m, s, p, (n * self.size + 7) & ~7, 1, n << 3 | self.wire)
         if self.code == "B" and isinstance(values, (bytes, bytearray)):
             t[o : o + n] = values
             return
@@ -328,7 +328,7 @@ class StructListType(ListType[T], Generic[T, B]):
         dw, pw = self.builder_class._size
         words = count * (dw + pw)
         check_count(words)
-        t, o = place(m, s, p, (words + 1) << 3, 1, words << 3 | 7)
+        t, o = allocate_and_point(m, s, p, (words + 1) << 3, 1, words << 3 | 7)
         pack_pointer(t, o, count << 2, dw | pw << 16)
         return self.list_builder(self, m, (t, o + 8, count, (dw + pw) << 3, dw << 3, pw << 3, 7), 64)
 

@@ -22,22 +22,22 @@ from wetware.capnp.wire.builder import MessageBuilder
 from wetware.capnp.wire.reader import MessageReader, R, capability_index
 from wetware.capnp.wire.segments import (
     DEFAULT_LIMITS,
-    LARGE,
+    LARGE_OBJECT_WORDS,
     MAX_SEGMENT,
     SMALL_MESSAGE,
     WORD,
     LimitReached,
     Limits,
     Segment,
-    over_budget,
+    nesting_limit_error,
     pack_pointer,
-    too_deep,
+    traversal_limit_error,
     unpack_pointer,
 )
 
 __all__ = [
     "DEFAULT_LIMITS",
-    "LARGE",
+    "LARGE_OBJECT_WORDS",
     "MAX_SEGMENT",
     "SMALL_MESSAGE",
     "WORD",
@@ -48,8 +48,8 @@ __all__ = [
     "R",
     "Segment",
     "capability_index",
-    "over_budget",
+    "nesting_limit_error",
     "pack_pointer",
-    "too_deep",
+    "traversal_limit_error",
     "unpack_pointer",
 ]

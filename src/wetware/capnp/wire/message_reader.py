@@ -13,8 +13,8 @@ from wetware.capnp.wire.pointers import blob_at, cap_at, capability_index, follo
 from wetware.capnp.wire.segments import (
     DEFAULT_LIMITS,
     WORD,
-    over_budget,
-    too_deep,
+    nesting_limit_error,
+    traversal_limit_error,
     unpack_pointer,
     unpack_struct,
 )
@@ -103,7 +103,7 @@ class MessageReader:
         """Return the table index of the capability at `path`; see `capability_index`."""
         return capability_index(self, path)
 
-    def charge_large(self, segment: Segment, pointer: int, words: int) -> None:
+    def charge_traversal(self, segment: Segment, pointer: int, words: int) -> None:
         """Charge `words` to the traversal limit for a large object (invariant 3 in `message`)."""
         seen = self._seen
         if seen is None:
@@ -113,22 +113,22 @@ class MessageReader:
             words = (words >> 6) + 1
         self.budget -= words
         if self.budget < 0:
-            raise over_budget()
+            raise traversal_limit_error()
         seen.add(key)
 
 
 EMPTY = MessageReader([b""])
 
-_NULLS: dict[type[StructReader], StructReader] = {}
+_NULL_STRUCTS: dict[type[StructReader], StructReader] = {}
 
 
 def null_struct(kind: type[S], default: bytes | None = None) -> S:
     """Return the value of a null pointer: the field's default if it has one, otherwise all defaults."""
     if default is not None:
         return MessageReader([default]).root(kind)
-    null = _NULLS.get(kind)
+    null = _NULL_STRUCTS.get(kind)
     if null is None:
-        null = _NULLS[kind] = kind(EMPTY, b"", 0, 0, 0, 64)
+        null = _NULL_STRUCTS[kind] = kind(EMPTY, b"", 0, 0, 0, 64)
     return null  # type: ignore[return-value]  # the table maps each class to its own instance
 
 
@@ -164,9 +164,9 @@ def struct_at(
         raise DecodeError("struct pointer is out of bounds")
     budget = m.budget = m.budget - ((e - o + 8) >> 3)
     if budget < 0:
-        raise over_budget()
+        raise traversal_limit_error()
     if depth <= 0:
-        raise too_deep()
+        raise nesting_limit_error()
     return kind(m, s, o, q, e, depth - 1)
 
 

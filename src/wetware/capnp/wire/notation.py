@@ -10,10 +10,10 @@ from wetware.capnp.errors import DecodeError, MessageLimitError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["LIMIT", "camel", "enumerant", "joined", "quoted", "value_text"]
+__all__ = ["MAX_OUTPUT_CHARACTERS", "enumerant", "join_truncated", "quoted", "to_camel_case", "value_text"]
 
 ESCAPES = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\r": "\\r", "\t": "\\t"}
-LIMIT = 16_384
+MAX_OUTPUT_CHARACTERS = 16_384
 """The number of characters after which output is truncated."""
 
 
@@ -27,7 +27,7 @@ def escaped(char: str) -> str:
     return "".join(f"\\x{byte:02x}" for byte in char.encode())
 
 
-def camel(name: str) -> str:
+def to_camel_case(name: str) -> str:
     """Convert a Python name to a schema name: `foo_bar` and `FOO_BAR` become `fooBar`."""
     first, *rest = name.rstrip("_").lower().split("_")
     return first + "".join(part[:1].upper() + part[1:] for part in rest)
@@ -38,17 +38,17 @@ def enumerant(value: Enum) -> str:
     if value.name.startswith("UNKNOWN_"):
         return str(value.value)
     spelled: dict[str, str] = getattr(type(value), "_spelled", {})
-    return spelled.get(value.name) or camel(value.name)
+    return spelled.get(value.name) or to_camel_case(value.name)
 
 
 def value_text(value: Any) -> str:
     """Format the value of a field or a list element."""
     if isinstance(value, str):
-        return quoted(value[:LIMIT])
+        return quoted(value[:MAX_OUTPUT_CHARACTERS])
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, (bytes, memoryview)):
-        return '0x"' + bytes(value[: LIMIT // 3]).hex(" ") + '"' if len(value) else '""'
+        return '0x"' + bytes(value[: MAX_OUTPUT_CHARACTERS // 3]).hex(" ") + '"' if len(value) else '""'
     if value is None:
         return "void"
     if value == {}:
@@ -56,10 +56,10 @@ def value_text(value: Any) -> str:
     return enumerant(value) if isinstance(value, Enum) else str(value)
 
 
-def joined(parts: Iterable[str], brackets: str) -> str:
-    """Join parts in brackets, truncated at `LIMIT` characters. Decoding errors are shown inline."""
+def join_truncated(parts: Iterable[str], brackets: str) -> str:
+    """Join parts in brackets, up to `MAX_OUTPUT_CHARACTERS`. Decoding errors are shown inline."""
     out: list[str] = []
-    room = LIMIT
+    room = MAX_OUTPUT_CHARACTERS
     try:
         for part in parts:
             out.append(part[:room])

@@ -90,7 +90,7 @@ class Unpacker:
         self._verbatim = 0
 
     @property
-    def at_word(self) -> bool:
+    def at_word_boundary(self) -> bool:
         """Whether all input has been unpacked, so that the stream may end here."""
         return not self._buffer and not self._verbatim
 
@@ -149,7 +149,7 @@ def unpack(data: bytes, *, limits: Limits = DEFAULT_LIMITS) -> bytes:
         out += piece
         if len(out) > limits.message_bytes + 8 * limits.segments:
             raise DecodeError(f"the packed data expands to more than {limits.message_bytes} bytes")
-    if not unpacker.at_word:
+    if not unpacker.at_word_boundary:
         raise DecodeError("the packed data ends in the middle of a word")
     return bytes(out)
 
@@ -169,9 +169,9 @@ class PackedFramer:
         return self._framer.pending
 
     @property
-    def at_word(self) -> bool:
+    def at_word_boundary(self) -> bool:
         """Whether all input has been unpacked, so that the packed stream may end here."""
-        return self._unpacker.at_word
+        return self._unpacker.at_word_boundary
 
     def feed(self, data: bytes) -> list[MessageReader]:
         """Consume the next packed bytes of the stream and return the messages that they complete."""

@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.errors import DecodeError, EncodeError, refusal
 from wetware.capnp.wire.segments import (
-    LARGE,
+    LARGE_OBJECT_WORDS,
     WORD,
-    over_budget,
+    nesting_limit_error,
     pack_pointer,
-    too_deep,
+    traversal_limit_error,
     unpack_pointer,
     unpack_struct,
 )
@@ -31,20 +31,20 @@ if TYPE_CHECKING:
     from wetware.capnp.wire.segments import Segment
 
 __all__ = [
+    "allocate_and_point",
     "blob_at",
     "cap_at",
     "capability_index",
     "clear",
     "follow",
-    "place",
-    "point",
     "put_bytes",
     "put_cap",
     "text_of",
+    "write_pointer",
 ]
 
 # bits of one element of a list, by size code
-BITS: Final = (0, 1, 8, 16, 32, 64, 64)
+ELEMENT_BITS_BY_SIZE_CODE: Final = (0, 1, 8, 16, 32, 64, 64)
 
 
 def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, int, int]:
@@ -64,7 +64,7 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
     at = m.base + (lo & 0xFFFFFFF8)
     m.budget -= 1
     if m.budget < 0:
-        raise over_budget()
+        raise traversal_limit_error()
     if not lo & 4:
         if at + 8 > len(pad):
             raise DecodeError("far pointer is out of bounds")
@@ -107,14 +107,14 @@ def blob_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> tuple[S
     if o < 0 or e > len(s):
         raise DecodeError("list pointer is out of bounds")
     words = (hi >> 6) + 1
-    if words <= LARGE:
+    if words <= LARGE_OBJECT_WORDS:
         m.budget -= words
         if m.budget < 0:
-            raise over_budget()
+            raise traversal_limit_error()
     else:
-        m.charge_large(at, start, words)
+        m.charge_traversal(at, start, words)
     if depth <= 0:
-        raise too_deep()
+        raise nesting_limit_error()
     return s, o, e
 
 
@@ -191,9 +191,9 @@ def capability_index(
             raise DecodeError("struct pointer is out of bounds")
         message.budget -= (end - o + 8) >> 3
         if message.budget < 0:
-            raise over_budget()
+            raise traversal_limit_error()
         if depth <= 0:
-            raise too_deep()
+            raise nesting_limit_error()
         depth -= 1
         pointer += index << 3
         if pointer >= end:
@@ -208,7 +208,9 @@ def capability_index(
     raise DecodeError("expected a capability, but the message contains a struct or a list")
 
 
-def place(m: Arena, s: bytearray, p: int, size: int, low: int, high: int) -> tuple[bytearray, int]:
+def allocate_and_point(
+    m: Arena, s: bytearray, p: int, size: int, low: int, high: int
+) -> tuple[bytearray, int]:
     """Allocate `size` bytes and point the pointer at byte `p` to them.
 
     Args:
@@ -234,11 +236,11 @@ def place(m: Arena, s: bytearray, p: int, size: int, low: int, high: int) -> tup
             pack_pointer(s, p, (o - p - 8) >> 1 | low, high)
         return s, o
     t, o = m.allocate(s, size)
-    point(m, s, p, t, o, low, high)
+    write_pointer(m, s, p, t, o, low, high)
     return t, o
 
 
-def point(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int, high: int) -> None:
+def write_pointer(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int, high: int) -> None:
     """Point the pointer at byte `p` of `s` to the object at byte `o` of `t`: near, far or double-far."""
     if t is s:
         if high == 0 and low == 0:
@@ -287,7 +289,7 @@ def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryvi
         s += b"\0\0\0\0\0\0\0\0"[: size - n]
         pack_pointer(s, p, (o - p - 8) >> 1 | 1, (n + extra) << 3 | 2)
         return
-    t, o = place(m, s, p, size, 1, (n + extra) << 3 | 2)
+    t, o = allocate_and_point(m, s, p, size, 1, (n + extra) << 3 | 2)
     t[o : o + n] = data
 
 
@@ -342,5 +344,5 @@ def erase(m: Arena, s: bytearray, low: int, high: int, o: int) -> None:
         if code == 6:
             for p in range(o, o + (n << 3), 8):
                 clear(m, s, p)
-        e = o + ((n * BITS[code] + 7) >> 3)
+        e = o + ((n * ELEMENT_BITS_BY_SIZE_CODE[code] + 7) >> 3)
     s[o:e] = bytes(e - o)

@@ -21,7 +21,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar
 from wetware.capnp.wire.framer import read_message
 from wetware.capnp.wire.message_reader import EMPTY, MessageReader, null_struct, struct_at
 from wetware.capnp.wire.pointers import blob_at, cap_at, capability_index, follow, text_of
-from wetware.capnp.wire.segments import DEFAULT_LIMITS, LARGE, over_budget, unpack_pointer
+from wetware.capnp.wire.segments import (
+    DEFAULT_LIMITS,
+    LARGE_OBJECT_WORDS,
+    traversal_limit_error,
+    unpack_pointer,
+)
 
 if TYPE_CHECKING:
     from wetware.capnp.wire.arena import Arena
@@ -110,12 +115,12 @@ class StructReader:
                 if 0 <= o < e <= len(s):
                     m = self._m
                     words = (hi >> 6) + 1
-                    if words <= LARGE:
+                    if words <= LARGE_OBJECT_WORDS:
                         m.budget -= words
                         if m.budget < 0:
-                            raise over_budget()
+                            raise traversal_limit_error()
                     else:
-                        m.charge_large(s, p, words)
+                        m.charge_traversal(s, p, words)
                     if s.__class__ is bytes and s[e - 1] == 0:
                         try:
                             return s[o : e - 1].decode()

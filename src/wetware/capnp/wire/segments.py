@@ -12,7 +12,7 @@ from wetware.errors import LocalError
 
 __all__ = [
     "DEFAULT_LIMITS",
-    "LARGE",
+    "LARGE_OBJECT_WORDS",
     "MAX_SEGMENT",
     "SMALL_MESSAGE",
     "WORD",
@@ -33,7 +33,7 @@ unpack_struct: Final = Struct("<iHH").unpack_from
 
 WORD: Final = 8
 # An object above this size (in words) is remembered, so that reading it again is charged a fraction.
-LARGE: Final = 128
+LARGE_OBJECT_WORDS: Final = 128
 MAX_NESTING: Final = 200
 # Below this size in bytes, a copy is faster to create and read than a view.
 SMALL_MESSAGE: Final = 4 << 10
@@ -67,7 +67,7 @@ class Limits:
 DEFAULT_LIMITS: Final = Limits()
 
 
-def over_budget() -> MessageLimitError:
+def traversal_limit_error() -> MessageLimitError:
     """Return the error for a message that exceeds its traversal limit."""
     return MessageLimitError(
         "reading the message exceeds its traversal limit",
@@ -75,7 +75,7 @@ def over_budget() -> MessageLimitError:
     )
 
 
-def too_deep() -> MessageLimitError:
+def nesting_limit_error() -> MessageLimitError:
     """Return the error for a message that exceeds its nesting limit."""
     return MessageLimitError("the message exceeds its nesting limit", limit="nesting")
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from wetware.capnp.errors import refusal
 from wetware.capnp.wire import copying
 from wetware.capnp.wire.message_reader import MessageReader, struct_at
-from wetware.capnp.wire.pointers import blob_at, clear, place, put_bytes, put_cap
+from wetware.capnp.wire.pointers import allocate_and_point, blob_at, clear, put_bytes, put_cap
 from wetware.capnp.wire.reader import StructReader
 from wetware.capnp.wire.segments import pack_pointer, unpack_pointer
 
@@ -69,7 +69,7 @@ class StructBuilder(StructReader):
         """Set a struct field from a struct or from a mapping of its fields."""
         if isinstance(value, dict):
             if self._has(offset):
-                value = copying.detached(self._m, value)
+                value = copying.copy_if_aliased(self._m, value)
             made: Any = new_struct(kind, self._m, self._s, self._p + offset)
             made._fill(**value)
         elif value is None or isinstance(value, StructReader):
@@ -126,7 +126,7 @@ class StructBuilder(StructReader):
 def new_struct(kind: type[B], m: Arena, s: bytearray, p: int) -> B:
     """Allocate a struct and point the pointer at byte `p` of segment `s` to it."""
     dw, pw = kind._size
-    t, o = place(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
+    t, o = allocate_and_point(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
     q = o + (dw << 3)
     return kind(m, t, o, q, q + (pw << 3), 64)
 

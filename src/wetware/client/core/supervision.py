@@ -4,7 +4,7 @@
     do = core.begin(now)
     do = core.started(name, now)
     do = core.ended(name, now, normal=..., why=...)   # also if it failed to start
-    do = core.advance(now)                            # at `core.wakes_at`
+    do = core.advance(now)                            # at `core.next_deadline`
     do = core.stop(now)
 
 The strategies are those of Erlang/OTP. Given the children a, b and c, an exit of b restarts:
@@ -44,7 +44,7 @@ from dataclasses import dataclass
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final, Literal, get_args
 
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.errors import InternalError, LocalError
 
 if TYPE_CHECKING:
@@ -90,7 +90,7 @@ class Backoff:
         """Return the delay in seconds after this many consecutive failures."""
         if failures <= 1:
             return 0.0
-        return exponential(failures - 2, self.first, self.most)
+        return exponential_delay(failures - 2, self.first, self.most)
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,7 +149,7 @@ class _Child:
         self.not_before = 0.0
 
     @property
-    def waits(self) -> bool:
+    def is_waiting(self) -> bool:
         """Whether the child is waiting to be started."""
         return self.wanted and self.state == _DOWN
 
@@ -209,7 +209,7 @@ class Supervision:
             self._to_start = [(0.0, child.at) for child in self._children]
 
     @property
-    def wakes_at(self) -> float | None:
+    def next_deadline(self) -> float | None:
         """The time at which to call `advance`; None if no timer is needed."""
         if self._finished or self._count[_STOPPING] or self._next_to_stop() is not None:
             return None
@@ -219,7 +219,7 @@ class Supervision:
         return child.not_before if self._one_for_one else self._not_before
 
     @property
-    def complete(self) -> bool:
+    def all_running(self) -> bool:
         """Whether every child that should be running is running."""
         return self._count[_UP] + self._finished_count == len(self._children)
 
@@ -266,7 +266,7 @@ class Supervision:
                 child, now, steady=was_up and now - child.since >= self._backoff.steady, why=why
             )
         child.to_stop = False
-        if child.waits:
+        if child.is_waiting:
             heappush(self._to_start, (child.not_before if self._one_for_one else 0.0, child.at))
         self._mark_first_start(child)
         return self._step(now)
@@ -338,7 +338,7 @@ class Supervision:
 
     def _disable_restart(self, child: _Child) -> None:
         """Mark a child as never to be started again."""
-        self._finished_count += child.waits
+        self._finished_count += child.is_waiting
         child.wanted = False
 
     def _mark_first_start(self, child: _Child) -> None:
@@ -372,7 +372,7 @@ class Supervision:
         while heap:
             time, at = heap[0]
             child = self._children[at]
-            if child.waits and (not self._one_for_one or time == child.not_before):
+            if child.is_waiting and (not self._one_for_one or time == child.not_before):
                 return child
             heappop(heap)
         return None

@@ -67,7 +67,7 @@ class MemberBuckets:
         """The hash of each bucket."""
         return tuple(self._hashes)
 
-    def differing(self, hashes: tuple[int, ...]) -> list[int]:
+    def differing_buckets(self, hashes: tuple[int, ...]) -> list[int]:
         """Return the buckets whose hashes differ from another node's."""
         return [bucket for bucket, own in enumerate(self._hashes) if own != hashes[bucket]]
 
@@ -78,7 +78,7 @@ class MemberBuckets:
         """
         if len(digest.buckets) != BUCKETS:
             return None
-        differing = self.differing(digest.buckets)
+        differing = self.differing_buckets(digest.buckets)
         random.shuffle(differing)
         listed: list[int] = []
         count = 0

@@ -33,7 +33,7 @@ from dataclasses import dataclass
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.keys.cluster_key import OVERHEAD, SealError
+from wetware.cluster.keys.cluster_key import SEAL_OVERHEAD_BYTES, SealError
 from wetware.cluster.keys.identity import PeerId
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 __all__ = ["HEADER_BYTES", "MAX_DATAGRAM", "SESSION_BYTES", "Datagrams", "ReceivedDatagram", "TokenBucket"]
 
 _HEADER: Final = Struct(">32sQQQ")
-HEADER_BYTES: Final = OVERHEAD + _HEADER.size
+HEADER_BYTES: Final = SEAL_OVERHEAD_BYTES + _HEADER.size
 """The per-datagram overhead in bytes."""
 SESSION_BYTES: Final = 8
 MAX_DATAGRAM: Final = 65_000
@@ -62,7 +62,7 @@ class TokenBucket:
         self._tokens = burst
         self._last_refill: float | None = None
 
-    def take(self, now: float) -> bool:
+    def try_acquire(self, now: float) -> bool:
         """Take a token. Return False if none is available."""
         if self._last_refill is not None:
             self._tokens = min(self.burst, self._tokens + max(now - self._last_refill, 0.0) * self.rate)
@@ -73,7 +73,7 @@ class TokenBucket:
         return True
 
 
-class Window:
+class ReplayWindow:
     """The replay window of one session: the counters that have been received."""
 
     __slots__ = ("_highest", "_received_bits")
@@ -82,7 +82,7 @@ class Window:
         self._highest = -1
         self._received_bits = 0  # bit i: counter highest - i
 
-    def take(self, counter: int) -> bool:
+    def accept(self, counter: int) -> bool:
         """Mark a counter as received. Return False if it is a duplicate or older than the window."""
         ahead = counter - self._highest
         if ahead > 0:
@@ -149,9 +149,9 @@ class Datagrams:
         self._session = int.from_bytes(session, "big") or 1
         self._counter = 0
         self._sessions: OrderedDict[PeerId, int] = OrderedDict()  # the latest of each sender
-        self._windows: OrderedDict[tuple[PeerId, int], Window] = OrderedDict()
+        self._windows: OrderedDict[tuple[PeerId, int], ReplayWindow] = OrderedDict()
 
-    def knows(self, peer: PeerId) -> bool:
+    def has_session(self, peer: PeerId) -> bool:
         """Whether a peer's session is known, so that a message can be sent without a greeting."""
         return peer in self._sessions
 
@@ -183,11 +183,11 @@ class Datagrams:
             self.foreign += 1
             return None
         key, session, counter, mine = _HEADER.unpack_from(content)
-        sender = PeerId.of_public_key(key)
+        sender = PeerId.from_public_key(key)
         message = content[_HEADER.size :]
         if sender == self.me or not session:
             return None
-        if not self._window(sender, session).take(counter):
+        if not self._window(sender, session).accept(counter):
             self.replayed += 1
             return None
         if mine != self._session:
@@ -199,10 +199,10 @@ class Datagrams:
             self._sessions.popitem(last=False)
         return ReceivedDatagram(sender, message, met=not message)
 
-    def _window(self, sender: PeerId, session: int) -> Window:
+    def _window(self, sender: PeerId, session: int) -> ReplayWindow:
         window = self._windows.get((sender, session))
         if window is None:
-            window = self._windows[sender, session] = Window()
+            window = self._windows[sender, session] = ReplayWindow()
             if len(self._windows) > _MAX_WINDOWS:
                 self._windows.popitem(last=False)
         else:

@@ -49,21 +49,21 @@ class Dissemination:
         self._forwarded_versions: dict[PeerId, tuple[int, int]] = {}  # the newest version forwarded, by node
 
     # --- what is to be passed on ---
-    def changed(self, beat: Heartbeat) -> None:
+    def forward_change(self, beat: Heartbeat) -> None:
         """Forward the heartbeat of a node that has joined, or whose metadata has changed."""
         self._forwarded_versions[beat.peer] = beat.version
         self._changes[beat.peer] = URGENT_ROUNDS
 
-    def renewed(self, record: Record) -> None:
+    def forward_renewal(self, record: Record) -> None:
         """Forward a routine heartbeat in the next batch."""
         self._forwarded_versions[record.beat.peer] = record.beat.version
         self._batched_heartbeats[record.beat.peer] = record
 
-    def died(self, peer: PeerId) -> None:
+    def forward_obituary(self, peer: PeerId) -> None:
         """Schedule a node's death notice (obituary) for forwarding."""
         self._deaths[peer] = URGENT_ROUNDS
 
-    def lives(self, peer: PeerId) -> None:
+    def cancel_obituary(self, peer: PeerId) -> None:
         """Stop forwarding an obituary that is wrong or outdated."""
         self._deaths.pop(peer, None)
 

@@ -71,7 +71,7 @@ class Detector:
         return frozenset(self._suspects)
 
     @property
-    def patience(self) -> int:
+    def max_timeout_multiplier(self) -> int:
         """The largest timeout multiplier of any watched node."""
         return max(self._multipliers.values(), default=1)
 
@@ -96,7 +96,7 @@ class Detector:
         self._multipliers.pop(peer, None)
         self._suspects.discard(peer)
 
-    def heard(self, peer: PeerId, at: float, now: float, lag: int = 0) -> bool:
+    def record_heartbeat(self, peer: PeerId, at: float, now: float, lag: int = 0) -> bool:
         """Record a heartbeat. Return True if it clears a suspicion.
 
         Args:

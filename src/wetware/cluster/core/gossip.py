@@ -209,7 +209,7 @@ class Gossip:
         now = self._clock.read(now)
         settings = self.settings
         before = self.lag
-        self._local_health.worked(machine - self._advanced)
+        self._local_health.record_tick(machine - self._advanced)
         self._clock.lag = MAX_LAG if behind else self.lag
         self._advanced = machine
         if self.lag != before:
@@ -222,10 +222,10 @@ class Gossip:
             wait = settings.interval * self._random.uniform(0.9, 1.0)
             self._next_beat = machine + wait * (1 + self.lag)
             beat = News((self._own.current(now),))
-            self._instructions += [Send(peer, beat) for peer in self._ring.after(settings.observers)]
+            self._instructions += [Send(peer, beat) for peer in self._ring.successors(settings.observers)]
         if machine >= self._next_refresh:
             if len(self._ring) > settings.observers + 1:  # otherwise every node is an observer
-                self._dissemination.renewed(Record(self._own.current(now)[0], now))
+                self._dissemination.forward_renewal(Record(self._own.current(now)[0], now))
             self._next_refresh = machine + self._own.ttl(self.lag) / 3 * self._random.uniform(0.9, 1.0)
         # After a stall, skip one check, so that messages queued in the socket are received before nodes are
         # judged silent. Never skip twice in a row: a node that stalls at every step would never detect a
@@ -240,7 +240,7 @@ class Gossip:
             self._probe_overdue(now)
         if now >= self._next_sync:
             self._next_sync = now + settings.sync * self._random.uniform(0.5, 1.0)
-            for peer in self._ring.some(self._random, 1):
+            for peer in self._ring.sample(self._random, 1):
                 self._send(peer, Digest(self._parts.hashes))
         if now >= self._next_contact:
             # while alone, retry with exponential backoff
@@ -254,7 +254,7 @@ class Gossip:
         return self._take_instructions()
 
     def _forward_rumours(self, now: float, machine: float) -> None:
-        targets = self._ring.some(self._random, self.settings.fanout)
+        targets = self._ring.sample(self._random, self.settings.fanout)
         if not targets:
             return
         gather = self.settings.interval / 2 * (1 + self.lag)
@@ -271,7 +271,7 @@ class Gossip:
         found = self.detector.advance(now)
         for peer in found.suspected:
             self._suspect(peer, now)
-        unheard, patience = now - self._last_heard, self.detector.patience
+        unheard, patience = now - self._last_heard, self.detector.max_timeout_multiplier
         if found.dead:
             # Count the nodes that were just declared dead, although they are no longer watched. Otherwise a
             # partitioned node would not notice that most of its watched nodes are silent.
@@ -293,11 +293,11 @@ class Gossip:
         self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None
     ) -> None:
         """Remove a node from the membership, and leave a tombstone."""
-        self.member_list.bury(peer, version, now, obituary)
+        self.member_list.remove_with_tombstone(peer, version, now, obituary)
         self._dissemination.forget(peer)
         self._indirect_probes.forget(peer)
         if obituary is not None:
-            self._dissemination.died(peer)
+            self._dissemination.forward_obituary(peer)
 
     def _declare_dead(self, peer: PeerId, now: float, *, isolated: bool) -> None:
         """Remove a watched node that timed out, and announce its death unless this node is `isolated`."""
@@ -316,9 +316,9 @@ class Gossip:
         record = self.table.get(peer)
         if record is None:
             return
-        self._indirect_probes.asked(peer, now + self.settings.interval / 2 * (1 + record.beat.lag))
+        self._indirect_probes.record_probe(peer, now + self.settings.interval / 2 * (1 + record.beat.lag))
         probe = Probe(peer, record.beat.version, self.me)
-        for asked in (peer, *self._ring.some(self._random, self.settings.helpers, peer)):
+        for asked in (peer, *self._ring.sample(self._random, self.settings.helpers, peer)):
             self._send(asked, probe)
 
     def _probe_overdue(self, now: float) -> None:
@@ -388,11 +388,11 @@ class Gossip:
                     self._send(sender, News(obituaries=(tombstone.obituary,)))
                 return
         try:
-            outcome = self.member_list.take(beat, now, now - age)
+            outcome = self.member_list.apply_heartbeat(beat, now, now - age)
         except TableFullError:
             return
         if outcome is UpsertOutcome.STALE and sender == peer:
-            known = self.member_list.beats([peer], now)
+            known = self.member_list.heartbeats([peer], now)
             if beat.epoch < known[0][0].epoch:
                 # The node restarted with an older epoch than its last one and would be ignored, so send it
                 # the newer epoch.
@@ -400,22 +400,22 @@ class Gossip:
         if spread and outcome in _NO_CHANGE and not self._dissemination.has_forwarded(beat):
             # As an observer, this node already has a newer heartbeat. It still forwards the older one,
             # because nodes that already have that would spread a newer one again.
-            self._dissemination.renewed(Record(beat, now - age))
+            self._dissemination.forward_renewal(Record(beat, now - age))
         if not outcome.is_news:
             return
         if outcome is UpsertOutcome.ADDED:
-            self._dissemination.lives(peer)
+            self._dissemination.cancel_obituary(peer)
             # a new member suggests that there are more to discover, so run anti-entropy soon
             soon = self.settings.interval * self._random.uniform(0.2, 0.5)
             self._next_sync = min(self._next_sync, now + soon)
             self._instructions.append(Joined(peer))
         elif outcome is not UpsertOutcome.RENEWED:
             self._instructions.append(Updated(peer, restarted=outcome is UpsertOutcome.RESTARTED))
-        if self.member_list.heard(beat, now - age, now):
+        if self.member_list.record_heartbeat(beat, now - age, now):
             self._instructions.append(Recovered(peer))
         if spread and outcome is not UpsertOutcome.RENEWED:
-            self._dissemination.changed(beat)
-        for origin in self._indirect_probes.answered(peer, now):
+            self._dissemination.forward_change(beat)
+        for origin in self._indirect_probes.take_waiters(peer, now):
             self._send(origin, News(((beat, age),)))
 
     def _handle_own_heartbeat(self, beat: Heartbeat, now: float) -> None:
@@ -430,7 +430,7 @@ class Gossip:
     def _announce(self, now: float) -> None:
         """Renew this node's heartbeat, and spread it at once."""
         self._own.renew(now, self.lag)
-        self._dissemination.changed(self._own.current(now)[0])
+        self._dissemination.forward_change(self._own.current(now)[0])
 
     def _handle_obituary(self, sender: PeerId, obituary: Obituary, now: float) -> None:
         peer = obituary.peer
@@ -446,23 +446,23 @@ class Gossip:
             and record.beat.version > obituary.version
             and self.member_list.is_fresh(record, now)
         ):
-            self._send(sender, News(tuple(self.member_list.beats([peer], now))))
+            self._send(sender, News(tuple(self.member_list.heartbeats([peer], now))))
             return
         # Accept an obituary only from the node itself or from one of its observers. The reach is doubled
         # because two nodes' rings may differ slightly.
         reach = 2 * self.settings.observers
-        if obituary.by != peer and not self._ring.within(peer, reach, obituary.by):
+        if obituary.by != peer and not self._ring.is_among_successors(peer, reach, obituary.by):
             return
         if record is None:
             tombstone = self._tombstones.get(peer)
             if tombstone is not None and obituary.version > tombstone.version:
                 # Nodes that know a later heartbeat rejected the first obituary, so spread this newer one.
-                self._tombstones.bury(peer, obituary.version, tombstone.since, obituary)
-                self._dissemination.died(peer)
+                self._tombstones.add_tombstone(peer, obituary.version, tombstone.since, obituary)
+                self._dissemination.forward_obituary(peer)
             return
         if record.beat.version > obituary.version:
             # This node has a newer heartbeat than the obituary's author had, so probe before believing it.
-            if self.member_list.doubt(peer, now):
+            if self.member_list.suspect(peer, now):
                 self._suspect(peer, now)
             return
         self._remove_member(peer, max(record.beat.version, obituary.version), now, obituary)
@@ -481,7 +481,7 @@ class Gossip:
             return
         record = self.table.get(probe.peer)
         if record is not None and record.beat.version > probe.version:
-            self._send(probe.origin, News(tuple(self.member_list.beats([probe.peer], now))))
+            self._send(probe.origin, News(tuple(self.member_list.heartbeats([probe.peer], now))))
         elif (obituary := self._tombstones.obituary(probe.peer)) and obituary.version >= probe.version:
             self._send(probe.origin, News(obituaries=(obituary,)))
             return
@@ -499,7 +499,9 @@ class Gossip:
         if not are_valid_buckets(known.buckets):
             return
         mine, theirs = self._parts.members(known.buckets), dict(known.members)
-        beats = self.member_list.beats([p for p, epoch in mine.items() if theirs.get(p, -1) < epoch], now)
+        beats = self.member_list.heartbeats(
+            [p for p, epoch in mine.items() if theirs.get(p, -1) < epoch], now
+        )
         for message in split_into_messages(beats, self.member_list.obituaries(theirs), spread=False):
             self._send(sender, message)
         wanted = any(mine.get(p, -1) < epoch and p != self.me for p, epoch in theirs.items())

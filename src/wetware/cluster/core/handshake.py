@@ -28,7 +28,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.cluster.keys.cluster_key import OVERHEAD, SealError
+from wetware.cluster.keys.cluster_key import SEAL_OVERHEAD_BYTES, SealError
 from wetware.cluster.keys.identity import KEY_BYTES, PeerId
 from wetware.errors import RemoteError
 
@@ -36,26 +36,26 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
 
 __all__ = [
-    "ANSWER_BYTES",
     "CHALLENGE_BYTES",
     "HELLO_BYTES",
-    "End",
+    "REPLY_BYTES",
     "HandshakeError",
-    "answer",
-    "hello",
-    "open_answer",
+    "PeerIdentity",
     "open_hello",
+    "open_reply",
+    "seal_hello",
+    "seal_reply",
 ]
 
 CHALLENGE_BYTES: Final = 24
 _INSTANCE_BYTES: Final = 8
-_END_BYTES: Final = KEY_BYTES + _INSTANCE_BYTES
-HELLO_BYTES: Final = OVERHEAD + 2 * CHALLENGE_BYTES + _END_BYTES
-ANSWER_BYTES: Final = OVERHEAD + CHALLENGE_BYTES + _END_BYTES + KEY_BYTES
+_IDENTITY_BYTES: Final = KEY_BYTES + _INSTANCE_BYTES
+HELLO_BYTES: Final = SEAL_OVERHEAD_BYTES + 2 * CHALLENGE_BYTES + _IDENTITY_BYTES
+REPLY_BYTES: Final = SEAL_OVERHEAD_BYTES + CHALLENGE_BYTES + _IDENTITY_BYTES + KEY_BYTES
 
 
 @dataclass(frozen=True, slots=True)
-class End:
+class PeerIdentity:
     """One end of a connection that is being established.
 
     Attributes:
@@ -71,16 +71,18 @@ class End:
         return self.peer.public_key + self.instance.to_bytes(_INSTANCE_BYTES, "big")
 
     @classmethod
-    def read(cls, content: bytes) -> End:
+    def read(cls, content: bytes) -> PeerIdentity:
         """Deserialize an end from the output of `to_bytes`."""
-        return cls(PeerId.of_public_key(content[:KEY_BYTES]), int.from_bytes(content[KEY_BYTES:], "big"))
+        return cls(PeerId.from_public_key(content[:KEY_BYTES]), int.from_bytes(content[KEY_BYTES:], "big"))
 
 
 class HandshakeError(RemoteError):
     """The pre-TLS handshake message is invalid, or was not sealed with a cluster key."""
 
 
-def hello(ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: End, nonce: bytes) -> bytes:
+def seal_hello(
+    ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: PeerIdentity, nonce: bytes
+) -> bytes:
     """Build the connector's hello.
 
     Args:
@@ -94,24 +96,26 @@ def hello(ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: End, nonce:
     return ring.seal(f"knock/{ns}", challenge + mine + me.to_bytes(), nonce)
 
 
-def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple[End, bytes]:
+def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple[PeerIdentity, bytes]:
     """Open a hello, and return the connecting node and its challenge.
 
     Raises:
         HandshakeError: the hello is not sealed with a cluster key, or is for another challenge.
     """
     content = _open(ring, f"knock/{ns}", sealed)
-    if len(content) != HELLO_BYTES - OVERHEAD or content[:CHALLENGE_BYTES] != challenge:
+    if len(content) != HELLO_BYTES - SEAL_OVERHEAD_BYTES or content[:CHALLENGE_BYTES] != challenge:
         raise HandshakeError("the handshake hello does not match the challenge")
-    return End.read(content[2 * CHALLENGE_BYTES :]), content[CHALLENGE_BYTES : 2 * CHALLENGE_BYTES]
+    return PeerIdentity.read(content[2 * CHALLENGE_BYTES :]), content[CHALLENGE_BYTES : 2 * CHALLENGE_BYTES]
 
 
-def answer(ring: KeyRing, ns: str, challenge: bytes, me: End, peer: PeerId, nonce: bytes) -> bytes:
+def seal_reply(
+    ring: KeyRing, ns: str, challenge: bytes, me: PeerIdentity, peer: PeerId, nonce: bytes
+) -> bytes:
     """Build the acceptor's reply to `peer`. `ring` must contain only the key that sealed the peer's hello."""
     return ring.seal(f"answer/{ns}", challenge + me.to_bytes() + peer.public_key, nonce)
 
 
-def open_answer(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: bytes) -> End:
+def open_reply(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: bytes) -> PeerIdentity:
     """Open the acceptor's reply, and return the accepting node.
 
     Raises:
@@ -119,9 +123,9 @@ def open_answer(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: by
     """
     content = _open(ring, f"answer/{ns}", sealed)
     theirs, asked = content[CHALLENGE_BYTES:-KEY_BYTES], content[-KEY_BYTES:]
-    if content[:CHALLENGE_BYTES] != challenge or len(theirs) != _END_BYTES or asked != me.public_key:
+    if content[:CHALLENGE_BYTES] != challenge or len(theirs) != _IDENTITY_BYTES or asked != me.public_key:
         raise HandshakeError("the handshake reply does not match the hello")
-    return End.read(theirs)
+    return PeerIdentity.read(theirs)
 
 
 def _open(ring: KeyRing, purpose: str, sealed: bytes) -> bytes:

@@ -44,7 +44,7 @@ class IndirectProbes:
     def __len__(self) -> int:
         return sum(map(len, self._waiting.values()))
 
-    def asked(self, suspect: PeerId, again: float) -> None:
+    def record_probe(self, suspect: PeerId, again: float) -> None:
         """Note that a suspect was probed, and when to probe it again."""
         self._due[suspect] = again
 
@@ -67,7 +67,7 @@ class IndirectProbes:
         waiting[origin] = until
         return True
 
-    def answered(self, subject: PeerId, now: float) -> list[PeerId]:
+    def take_waiters(self, subject: PeerId, now: float) -> list[PeerId]:
         """Remove and return the nodes that were waiting for news of `subject`."""
         waiting = self._waiting.pop(subject, None)
         return [] if waiting is None else [origin for origin, until in waiting.items() if until > now]

@@ -10,7 +10,7 @@ LOAD_KEY: Final = "ww.load"
 """The metadata key under which a node publishes its load: runnable processes per processor."""
 PROCESSORS_KEY: Final = "ww.processors"
 """The metadata key under which a node publishes the number of its processors."""
-STEP: Final = 0.25
+LOAD_STEP: Final = 0.25
 """The smallest change in load that is published. Each change is gossiped to the whole cluster."""
 MAX_LOAD: Final = 99.0
 
@@ -23,6 +23,6 @@ def coarse_load(load: float, told: float | None) -> float:
         told: the load published last; None if there is none.
     """
     load = min(max(load, 0.0), MAX_LOAD)
-    if told is not None and abs(load - told) < STEP:
+    if told is not None and abs(load - told) < LOAD_STEP:
         return told
-    return round(load / STEP) * STEP
+    return round(load / LOAD_STEP) * LOAD_STEP

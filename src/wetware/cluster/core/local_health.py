@@ -94,7 +94,7 @@ class LocalHealth:
         """Return the machine's time without backward jumps, for heartbeats and times to live."""
         return self._time.read(now)
 
-    def worked(self, gap: float) -> None:
+    def record_tick(self, gap: float) -> None:
         """Record a tick that came `gap` seconds after the previous one."""
         # Count at most `usual` seconds, or a node that is minutes late every time would forget every delay.
         self._on_time_seconds += min(gap, self._tick_interval)

@@ -57,7 +57,7 @@ class MemberList:
         self._settings = settings
 
     # --- coming and going ---
-    def take(self, beat: Heartbeat, now: float, heard: float) -> UpsertOutcome:
+    def apply_heartbeat(self, beat: Heartbeat, now: float, heard: float) -> UpsertOutcome:
         """Insert a heartbeat into the table, and return its effect.
 
         Raises:
@@ -72,34 +72,36 @@ class MemberList:
             self.parts.put(beat.peer, beat.epoch)
         return outcome
 
-    def bury(self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None) -> None:
+    def remove_with_tombstone(
+        self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None
+    ) -> None:
         """Remove a node that is gone, and leave a tombstone."""
         self.table.remove(peer)
         self.ring.discard(peer)
         self.parts.discard(peer)
         self._doubted.discard(peer)
         self.detector.unwatch(peer)
-        self.tombstones.bury(peer, version, now, obituary)
+        self.tombstones.add_tombstone(peer, version, now, obituary)
         self._watch(now)
 
     # --- watching ---
     def _watch(self, now: float) -> None:
-        wanted = [*self.ring.before(self._settings.observers), *self._doubted]
+        wanted = [*self.ring.predecessors(self._settings.observers), *self._doubted]
         for peer in self.detector.watched.difference(wanted):
             self.detector.unwatch(peer)
         for peer in wanted:
             self.detector.watch(peer, now, self._lag(peer))
 
-    def heard(self, beat: Heartbeat, at: float, now: float) -> bool:
+    def record_heartbeat(self, beat: Heartbeat, at: float, now: float) -> bool:
         """Record a member's heartbeat. Return True if it clears a suspicion."""
-        if not self.detector.heard(beat.peer, at, now, beat.lag):
+        if not self.detector.record_heartbeat(beat.peer, at, now, beat.lag):
             return False
         if beat.peer in self._doubted:
             self._doubted.discard(beat.peer)
             self._watch(now)
         return True
 
-    def doubt(self, peer: PeerId, now: float) -> bool:
+    def suspect(self, peer: PeerId, now: float) -> bool:
         """Suspect a member that another node declared dead. Return False if it is already suspected."""
         self._doubted.add(peer)
         self.detector.watch(peer, now, self._lag(peer))
@@ -123,7 +125,7 @@ class MemberList:
         """Return whether a member's last heartbeat is recent."""
         return self.is_recent(now - record.heard, record.beat.lag)
 
-    def beats(self, peers: Iterable[PeerId], now: float) -> list[tuple[Heartbeat, float]]:
+    def heartbeats(self, peers: Iterable[PeerId], now: float) -> list[tuple[Heartbeat, float]]:
         """Return (newest heartbeat, age) for each of the given nodes.
 
         Nodes that are not members are skipped.

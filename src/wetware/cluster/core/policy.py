@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
 
 __all__ = ["CORE_GRANTS", "AccountLimits", "Grant", "LoginDeniedError", "Policy"]
-__all__ += ["TENANT", "TENANTS", "tenant_prefix"]
+__all__ += ["TENANT", "TENANT_PREFIX_ROOT", "tenant_prefix"]
 
 CORE_GRANTS: Final = frozenset(
     {
@@ -63,7 +63,7 @@ LEASHABLE_GRANTS: Final = {"exec", "capStore", "channels", "pubsub", "http", "tc
 _LEASH_RULES: Final = {"only", "max_calls", "ask", "dry_run"}
 TENANT: Final = "tenant"
 """The grant for customers, which gives access only to the account's own processes, data and jobs."""
-TENANTS: Final = "tenants/"
+TENANT_PREFIX_ROOT: Final = "tenants/"
 """The prefix of all tenants' keys and capability names."""
 _TENANT_GRANTS: Final = frozenset({"view", "jobs", "secrets", "questions"})
 """The grants that `tenant` includes unchanged. Features that need a narrower form check `Grant.tenant`."""
@@ -141,7 +141,7 @@ class Grant:
 
 def tenant_prefix(account: object) -> str:
     """Return the prefix of a tenant's keys and capability names."""
-    return f"{TENANTS}{account}/"
+    return f"{TENANT_PREFIX_ROOT}{account}/"
 
 
 @dataclass(slots=True)
@@ -244,7 +244,7 @@ class Policy:
             )
         return grant
 
-    def is_called(self, account: PeerId, name: str) -> bool:
+    def has_name(self, account: PeerId, name: str) -> bool:
         """Return True if `name` is the account's name in this policy, or its peer id.
 
         If the policy grants everything to everyone, accounts have no names, and each matches any name that is

@@ -50,11 +50,11 @@ class Ring:
         """Return all members except this node."""
         return [peer for peer in self.peers if peer != self.me]
 
-    def after(self, count: int) -> list[PeerId]:
+    def successors(self, count: int) -> list[PeerId]:
         """Return up to `count` successors of this node on the ring, nearest first."""
         return self._neighbours(count, 1)
 
-    def before(self, count: int) -> list[PeerId]:
+    def predecessors(self, count: int) -> list[PeerId]:
         """Return up to `count` predecessors of this node on the ring, nearest first."""
         return self._neighbours(count, -1)
 
@@ -62,7 +62,7 @@ class Ring:
         at, size = bisect_left(self.peers, self.me), len(self.peers)
         return [self.peers[(at + step * (i + 1)) % size] for i in range(min(count, size - 1))]
 
-    def within(self, peer: PeerId, reach: int, other: PeerId) -> bool:
+    def is_among_successors(self, peer: PeerId, reach: int, other: PeerId) -> bool:
         """Return whether `other` is one of the first `reach` successors of `peer` on the ring.
 
         `peer` does not have to be a member.
@@ -72,7 +72,7 @@ class Ring:
         skip = int(at < size and self.peers[at] == peer)
         return any(self.peers[(at + i) % size] == other for i in range(skip, min(reach + skip, size)))
 
-    def some(self, random: Random, count: int, without: PeerId | None = None) -> list[PeerId]:
+    def sample(self, random: Random, count: int, without: PeerId | None = None) -> list[PeerId]:
         """Return up to `count` randomly chosen members, excluding this node and `without`."""
         chosen = random.sample(self.peers, min(count + 2, len(self.peers)))
         return [peer for peer in chosen if peer not in (self.me, without)][:count]

@@ -209,7 +209,7 @@ class Table:
                 used=len(self._records) + 1,
                 allowed=self.max_records,
             )
-        self._unshare()
+        self._copy_if_shared()
         self._records[beat.peer] = record
         if old is None:
             outcome = UpsertOutcome.ADDED
@@ -231,7 +231,7 @@ class Table:
         """Remove a node and return its record, or None if it is unknown."""
         if peer not in self._records:
             return None
-        self._unshare()
+        self._copy_if_shared()
         record = self._records.pop(peer)
         self._indices = Indices()
         return record
@@ -256,7 +256,7 @@ class Table:
         self._now = max(self._now, now)
         return self._now
 
-    def _unshare(self) -> None:
+    def _copy_if_shared(self) -> None:
         """Copy the records before modifying them if a snapshot shares them."""
         if self._shared:
             self._records = dict(self._records)

@@ -59,7 +59,9 @@ class Tombstones:
         tombstone = self._tombstones.get(peer)
         return None if tombstone is None else tombstone.obituary
 
-    def bury(self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None) -> None:
+    def add_tombstone(
+        self, peer: PeerId, version: tuple[int, int], now: float, obituary: Obituary | None
+    ) -> None:
         """Add a tombstone, replacing any older one for the same node."""
         self._tombstones.pop(peer, None)
         self._tombstones[peer] = Tombstone(version, now, obituary)

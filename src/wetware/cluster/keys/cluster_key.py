@@ -30,7 +30,7 @@ from wetware.errors import LocalError, RemoteError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["KEY_BYTES", "NONCE_BYTES", "OVERHEAD", "ClusterKey", "KeyRing", "SealError"]
+__all__ = ["KEY_BYTES", "NONCE_BYTES", "SEAL_OVERHEAD_BYTES", "ClusterKey", "KeyRing", "SealError"]
 
 KEY_BYTES: Final = 32
 NONCE_BYTES: Final = 24
@@ -39,7 +39,7 @@ _ID_BYTES: Final = 4
 _TAG_BYTES: Final = 16
 _PREFIX: Final = "ww1-"
 _CHECKSUM_BYTES: Final = 3
-OVERHEAD: Final = len(_VERSION) + _ID_BYTES + NONCE_BYTES + _TAG_BYTES
+SEAL_OVERHEAD_BYTES: Final = len(_VERSION) + _ID_BYTES + NONCE_BYTES + _TAG_BYTES
 """The number of bytes that encryption adds to a message."""
 
 
@@ -132,7 +132,7 @@ class KeyRing:
         head = _VERSION + key.id
         return head + nonce + cipher.encrypt(bytes(12), content, head)
 
-    def like(self, sealed: bytes) -> KeyRing:
+    def ring_for_sealed(self, sealed: bytes) -> KeyRing:
         """Return a key ring with only the key that encrypted `sealed`.
 
         Replies use this ring, because the sender may have no other key.
@@ -155,7 +155,7 @@ class KeyRing:
         from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
         start = len(_VERSION) + _ID_BYTES
-        if len(sealed) < OVERHEAD or sealed[:1] != _VERSION:
+        if len(sealed) < SEAL_OVERHEAD_BYTES or sealed[:1] != _VERSION:
             raise SealError("these bytes were not sealed with a cluster key")
         head, nonce, content = (
             sealed[:start],

@@ -132,7 +132,7 @@ def parse_envelope(data: bytes, use: EnvelopePurpose) -> tuple[OpenedEnvelope, b
     if payload_type != use.payload_type:
         raise EnvelopeError("the envelope has an unexpected payload type")
     try:
-        peer = PeerId.of_encoded_key(encoded)
+        peer = PeerId.from_encoded_key(encoded)
     except LocalError:
         raise EnvelopeError("the envelope's key is not an Ed25519 key") from None
     return OpenedEnvelope(peer, payload), signature

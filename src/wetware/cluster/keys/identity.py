@@ -79,14 +79,14 @@ class PeerId:
         self._hash = hash(self.binary)
 
     @classmethod
-    def of_public_key(cls, raw: bytes) -> PeerId:
+    def from_public_key(cls, raw: bytes) -> PeerId:
         """Return the peer id of a raw 32-byte public key."""
         if len(raw) != KEY_BYTES:
             raise LocalError(f"an Ed25519 public key must be {KEY_BYTES} bytes long, not {len(raw)}")
         return cls(_MULTIHASH + raw)
 
     @classmethod
-    def of_encoded_key(cls, encoded: bytes) -> PeerId:
+    def from_encoded_key(cls, encoded: bytes) -> PeerId:
         """Return the peer id of a public key in libp2p's protobuf encoding."""
         return cls(b"\x00\x24" + encoded)
 
@@ -106,7 +106,7 @@ class PeerId:
         return peer
 
     @classmethod
-    def of_either(cls, given: bytes) -> PeerId:
+    def from_bytes_or_text(cls, given: bytes) -> PeerId:
         """Read the binary form, or the text form as bytes.
 
         Raises:
@@ -191,7 +191,7 @@ class NodeKey:
         if len(seed) != KEY_BYTES:
             raise LocalError(f"an Ed25519 seed must be {KEY_BYTES} bytes long, not {len(seed)}")
         self._key = Ed25519PrivateKey.from_private_bytes(seed)
-        self.peer = PeerId.of_public_key(self._key.public_key().public_bytes_raw())
+        self.peer = PeerId.from_public_key(self._key.public_key().public_bytes_raw())
 
     def sign(self, domain: str, *parts: bytes) -> bytes:
         """Return the 64-byte signature of `parts` for `domain`."""

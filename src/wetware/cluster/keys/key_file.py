@@ -17,8 +17,8 @@ import secrets
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.private_directory import private_directory
-from wetware.base.secret_files import read_beginning, write_private
-from wetware.base.text import pem
+from wetware.base.secret_files import read_file_head, write_private
+from wetware.base.text import normalize_pem
 from wetware.cluster.keys.identity import KEY_BYTES, NodeKey
 from wetware.errors import LocalError
 
@@ -44,7 +44,9 @@ def load_key(path: Path) -> NodeKey:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-    content = pem(read_beginning(path, _MAX_KEY_FILE_BYTES, called=f"the key {path}"), f"the key {path}")
+    content = normalize_pem(
+        read_file_head(path, _MAX_KEY_FILE_BYTES, called=f"the key {path}"), f"the key {path}"
+    )
     try:
         key = load_pem_private_key(content, password=None)
     except (ValueError, TypeError) as error:

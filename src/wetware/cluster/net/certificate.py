@@ -107,7 +107,7 @@ def peer_of_certificate(der: bytes) -> PeerId:
         raise CertificateError("cannot parse the peer's certificate") from error
     if not isinstance(public, Ed25519PublicKey):
         raise CertificateError("the peer's certificate does not contain an Ed25519 key")
-    return PeerId.of_public_key(public.public_bytes_raw())
+    return PeerId.from_public_key(public.public_bytes_raw())
 
 
 def key_hash(peer: PeerId) -> bytes:

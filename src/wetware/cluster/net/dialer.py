@@ -7,16 +7,16 @@ import secrets
 from typing import TYPE_CHECKING, Final, cast
 
 from wetware.cluster.core.handshake import (
-    ANSWER_BYTES,
     CHALLENGE_BYTES,
-    End,
+    REPLY_BYTES,
     HandshakeError,
-    hello,
-    open_answer,
+    PeerIdentity,
+    open_reply,
+    seal_hello,
 )
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
 from wetware.cluster.net.local_socket import connect_locally
-from wetware.cluster.net.secure_connection import Secured, secure
+from wetware.cluster.net.secure_connection import TlsConnection, start_tls
 from wetware.errors import BrokenError, RemoteError, WetwareError
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.tls import Tls
 
-__all__ = ["STEP_TIMEOUT", "UnreachableError", "WrongPeerError", "dial", "why_silent"]
+__all__ = ["STEP_TIMEOUT", "UnreachableError", "WrongPeerError", "diagnose_silent_address", "dial"]
 
 STEP_TIMEOUT: Final = 5.0
 """The timeout in seconds for connecting, and again for the pre-TLS handshake."""
@@ -41,7 +41,7 @@ class WrongPeerError(RemoteError):
 
 async def dial(
     address: Address, tls: Tls, ring: KeyRing, ns: str, *, instance: int = 0, expected: PeerId | None = None
-) -> Secured:
+) -> TlsConnection:
     """Connect to the node at an address.
 
     Args:
@@ -72,10 +72,10 @@ async def dial(
     transport = caller.transport
     assert transport is not None, "the connection stands"
     try:
-        peer, name = await _handshake(caller, address, End(tls.me, instance), ring, ns)
+        peer, name = await _handshake(caller, address, PeerIdentity(tls.me, instance), ring, ns)
         if expected is not None and peer.peer != expected:
             raise WrongPeerError(f"expected {expected} at {address}, but found {peer.peer}")
-        return await secure(transport, tls, peer, name, server=False)
+        return await start_tls(transport, tls, peer, name, server=False)
     except BrokenError as error:
         transport.abort()
         raise UnreachableError(
@@ -86,7 +86,7 @@ async def dial(
         raise
 
 
-async def why_silent(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str | PeerId:
+async def diagnose_silent_address(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str | PeerId:
     """Connect over TCP to find out why an address does not respond to UDP.
 
     Return the error message if the connection fails, and otherwise the peer id of the node at that address.
@@ -100,8 +100,8 @@ async def why_silent(address: Address, tls: Tls, ring: KeyRing, ns: str) -> str 
 
 
 async def _handshake(
-    caller: _HandshakeReader, address: Address, me: End, ring: KeyRing, ns: str
-) -> tuple[End, bytes]:
+    caller: _HandshakeReader, address: Address, me: PeerIdentity, ring: KeyRing, ns: str
+) -> tuple[PeerIdentity, bytes]:
     """Perform the pre-TLS handshake. Return the remote node and the connection's name."""
     transport = caller.transport
     assert transport is not None, "the connection stands"
@@ -109,8 +109,8 @@ async def _handshake(
         async with asyncio.timeout(STEP_TIMEOUT):
             challenge = await caller.read(CHALLENGE_BYTES)
             mine = secrets.token_bytes(CHALLENGE_BYTES)
-            transport.write(hello(ring, ns, challenge, mine, me, secrets.token_bytes(NONCE_BYTES)))
-            said = await caller.read(ANSWER_BYTES)
+            transport.write(seal_hello(ring, ns, challenge, mine, me, secrets.token_bytes(NONCE_BYTES)))
+            said = await caller.read(REPLY_BYTES)
     except TimeoutError:
         raise UnreachableError(
             f"{address} accepted the connection but sent no handshake: it is not a wetware node"
@@ -126,7 +126,7 @@ async def _handshake(
             f"namespace {ns!r}"
         ) from None
     try:
-        return open_answer(ring, ns, mine, me.peer, said), mine
+        return open_reply(ring, ns, mine, me.peer, said), mine
     except HandshakeError:
         raise UnreachableError(f"{address} is not a node of this cluster") from None
 

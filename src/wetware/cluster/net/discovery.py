@@ -106,13 +106,13 @@ class Discovery:
                 seen = now
                 if self._check_networks():
                     call = ExponentialBackoff(_MIN_RETRY_SECONDS, 30.0, self._random)
-            if self._local is not None and look.due(now):
+            if self._local is not None and look.claim_attempt(now):
                 self._greet_local_nodes(now)
-            if self._groups and call.due(now):
+            if self._groups and call.claim_attempt(now):
                 self._greet_groups()
             async with asyncio.TaskGroup() as calls:  # a slow DNS lookup must not delay the others
                 for address in self._static:
-                    if self._backoff(address).due(now):
+                    if self._backoff(address).claim_attempt(now):
                         calls.create_task(self._greet_static_address(address))
             waits = [self._backoff(address).next for address in self._static]
             waits += [look.next] if self._local is not None else []
@@ -145,7 +145,7 @@ class Discovery:
             except OSError as error:
                 problem = problem or error
             else:
-                self._membership.call((group.address.host, group.address.port))
+                self._membership.greet_group((group.address.host, group.address.port))
                 called = True
         if not called and problem is not None:
             self._warn(
@@ -172,7 +172,7 @@ class Discovery:
             del self._backoffs[gone]
         due = [entry for entry in absent if self._backoff(entry).is_due(now)]
         for entry in self._random.sample(due, min(len(due), _GREETINGS_PER_SCAN)):
-            self._backoff(entry).due(now)
+            self._backoff(entry).claim_attempt(now)
             self._membership.greet((entry.address.host, entry.address.port))
 
     async def _greet_static_address(self, address: Address) -> None:

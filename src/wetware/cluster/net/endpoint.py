@@ -82,7 +82,7 @@ class Endpoint:
             )
         return found
 
-    def told(self, towards: Iterable[Address] = ()) -> list[Address]:
+    def advertised_addresses(self, towards: Iterable[Address] = ()) -> list[Address]:
         """Return the addresses to advertise to other nodes, most likely first.
 
         Args:
@@ -102,7 +102,7 @@ class Endpoint:
                 ]
         return [Address(host, port) for host in hosts]
 
-    def told_to_clients(self) -> Address:
+    def local_client_address(self) -> Address:
         """Return the address at which clients on this machine can reach this node."""
         if self.address.is_wildcard:
             return Address("::1" if ":" in self.address.host else "127.0.0.1", self.address.port)

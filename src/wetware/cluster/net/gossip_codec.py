@@ -46,7 +46,7 @@ __all__ = [
     "MAX_MESSAGE",
     "GossipError",
     "IncomingGossip",
-    "KeyVoice",
+    "KeyGossipSigner",
     "VerifiedHeartbeatCache",
     "read_gossip",
     "write_gossip",
@@ -80,7 +80,7 @@ class VerifiedHeartbeatCache:
         self.most = most
         self._beats: dict[bytes, Heartbeat] = {}
 
-    def expect(self, nodes: int) -> None:
+    def resize_for(self, nodes: int) -> None:
         """Resize the cache so that it holds a few heartbeats per node in a cluster of `nodes` nodes."""
         self.most = min(_MAX_CACHED_HEARTBEATS, _MIN_CACHED_HEARTBEATS + 8 * nodes)
 
@@ -114,7 +114,7 @@ class IncomingGossip:
     forged: int = 0
 
 
-class KeyVoice:
+class KeyGossipSigner:
     """Signs the heartbeats and obituaries of a node with its key."""
 
     __slots__ = ("_key", "host", "meta", "server")

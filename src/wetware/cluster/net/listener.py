@@ -23,14 +23,14 @@ from typing import TYPE_CHECKING, Final, cast
 from wetware.cluster.core.handshake import (
     CHALLENGE_BYTES,
     HELLO_BYTES,
-    End,
     HandshakeError,
-    answer,
+    PeerIdentity,
     open_hello,
+    seal_reply,
 )
 from wetware.cluster.keys.cluster_key import NONCE_BYTES
 from wetware.cluster.net.local_socket import is_local, is_own_user, listen_locally
-from wetware.cluster.net.secure_connection import Secured, secure
+from wetware.cluster.net.secure_connection import TlsConnection, start_tls
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -74,13 +74,13 @@ class Listener:
         instance: int,
         ring: KeyRing,
         ns: str,
-        admit: Callable[[Secured], None],
+        admit: Callable[[TlsConnection], None],
         *,
         max_unauthenticated: int = 256,
         max_handshakes: int = 16,
     ) -> None:
         self.tls = tls
-        self.me = End(tls.me, instance)
+        self.me = PeerIdentity(tls.me, instance)
         self.ring = ring
         self.ns = ns
         self.refused = 0
@@ -109,13 +109,13 @@ class Listener:
             local.listen(_BACKLOG)
             self._servers.append(server)
 
-    def arrived(self, connection: _UnauthenticatedPeer) -> None:
+    def track_connection(self, connection: _UnauthenticatedPeer) -> None:
         """Register a new connection, closing the oldest unauthenticated one if there are too many."""
         self._unauthenticated[connection] = None
         if len(self._unauthenticated) > self.max_unauthenticated:
             next(iter(self._unauthenticated)).refuse()
 
-    def gone(self, connection: _UnauthenticatedPeer) -> None:
+    def untrack_connection(self, connection: _UnauthenticatedPeer) -> None:
         """Stop tracking an unauthenticated connection, because its hello has arrived or it has closed."""
         self._unauthenticated.pop(connection, None)
 
@@ -131,15 +131,17 @@ class Listener:
             connection.refuse()
             return
         nonce = secrets.token_bytes(NONCE_BYTES)
-        transport.write(answer(self.ring.like(said), self.ns, challenge, self.me, peer.peer, nonce))
+        transport.write(
+            seal_reply(self.ring.ring_for_sealed(said), self.ns, challenge, self.me, peer.peer, nonce)
+        )
         task = asyncio.get_running_loop().create_task(self._secure_and_admit(transport, peer, challenge))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _secure_and_admit(self, transport: asyncio.Transport, peer: End, name: bytes) -> None:
+    async def _secure_and_admit(self, transport: asyncio.Transport, peer: PeerIdentity, name: bytes) -> None:
         try:
             async with self._handshakes:
-                secured = await secure(transport, self.tls, peer, name, server=True)
+                secured = await start_tls(transport, self.tls, peer, name, server=True)
             self._admit(secured)
         except WetwareError as error:
             log.debug("rejected connection from %s: %s", peer.peer, error)
@@ -148,14 +150,14 @@ class Listener:
             transport.abort()
             raise
 
-    def shut(self) -> None:
+    def stop_accepting(self) -> None:
         """Accept no more connections."""
         for server in self._servers:
             server.close()
 
     async def close(self) -> None:
         """Stop accepting connections, and close the connections that are still in their handshake."""
-        self.shut()
+        self.stop_accepting()
         for connection in list(self._unauthenticated):
             connection.refuse()
         for task in list(self._tasks):
@@ -188,7 +190,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
             return
         self._timer = asyncio.get_running_loop().call_later(HELLO_TIMEOUT, self.refuse)
         transport.write(self.challenge)
-        self._listener.arrived(self)
+        self._listener.track_connection(self)
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
         """Return the unfilled part of the hello buffer.
@@ -217,7 +219,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
     def _stop_tracking(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._listener.gone(self)
+        self._listener.untrack_connection(self)
 
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - the signature is asyncio's
         """Called by asyncio when the connection has ended, on either side."""

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.cluster_key import KeyRing
     from wetware.cluster.keys.identity import PeerId
     from wetware.cluster.net.addresses import Address
-    from wetware.cluster.net.gossip_codec import KeyVoice
+    from wetware.cluster.net.gossip_codec import KeyGossipSigner
 
 __all__ = ["ADDRESS_KEY", "Event", "Membership", "addresses_of", "events_of", "has_nodes"]
 
@@ -106,7 +106,7 @@ class Membership:
     def __init__(
         self,
         me: PeerId,
-        voice: KeyVoice,
+        voice: KeyGossipSigner,
         ring: KeyRing,
         ns: str,
         sock: socket.socket,
@@ -156,7 +156,7 @@ class Membership:
             self._read_on_arrival()
         else:
             for udp in self._sockets.values():
-                udp.rest()
+                udp.pause_reading()
         self._timer = asyncio.get_running_loop().call_later(tick, self._tick)
 
     @property
@@ -170,7 +170,7 @@ class Membership:
 
     def _read_on_arrival(self) -> None:
         for udp in self._sockets.values():
-            udp.listen()
+            udp.resume_reading()
 
     def _note_activity(self) -> None:
         """Read datagrams immediately for a while, because there is activity."""
@@ -187,8 +187,8 @@ class Membership:
         for udp in self._sockets.values():
             udp.read()
         now = self._clock()
-        self._carry_out(self.core.advance(now, behind=self._has_backlog))
-        self._verified_heartbeats.expect(len(self.core.table))
+        self._execute(self.core.advance(now, behind=self._has_backlog))
+        self._verified_heartbeats.resize_for(len(self.core.table))
         for peer in [
             p for p, held in self._held_messages.items() if held[-1][0] < now - _HOLD_TIMEOUT_SECONDS
         ]:
@@ -212,7 +212,7 @@ class Membership:
         self._timer.cancel()
         self._timer = None
         if leave:
-            self._carry_out(self.core.leave(self._clock()))
+            self._execute(self.core.leave(self._clock()))
         for udp in self._sockets.values():
             udp.close()
 
@@ -253,26 +253,26 @@ class Membership:
 
     def connection_lost(self, peer: PeerId) -> None:
         """Have the core probe a node, since a connection to it has broken."""
-        self._carry_out(self.core.connection_lost(peer, self._clock()))
+        self._execute(self.core.connection_lost(peer, self._clock()))
 
     def greet(self, address: Any) -> None:
         """Send a greeting to a socket address, so that a cluster node at that address discovers this node."""
         self._note_activity()
         self._send_datagram(self._datagrams.greeting(self._nonce()), address)
 
-    def call(self, group: Any) -> None:
+    def greet_group(self, group: Any) -> None:
         """Greet a multicast group, on every network of this machine."""
         self._note_activity()
         udp = self._sockets.get(_family(group))
         if udp is not None:
-            udp.send_everywhere(self._datagrams.greeting(self._nonce()), group)
+            udp.send_on_all_interfaces(self._datagrams.greeting(self._nonce()), group)
 
     # --- what comes in ---
     def receive(self, datagram: bytes, source: Any) -> bool:
         """Handle a datagram. Return False if it was dropped unread."""
         now = self._clock()
         known = self._addresses.get(source)
-        if not (self._unauthenticated if known is None else known[1]).take(now):
+        if not (self._unauthenticated if known is None else known[1]).try_acquire(now):
             self.ignored += 1
             return False
         heard = self._datagrams.receive(datagram)
@@ -280,7 +280,7 @@ class Membership:
             return True
         if heard.reply:
             self._note_activity()
-            if self._replies.take(now):
+            if self._replies.try_acquire(now):
                 # Reply to the session in the datagram: its sender accepts no other greeting as a response.
                 self._send_datagram(self._datagrams.reply(heard, self._nonce()), source)
         else:
@@ -300,7 +300,7 @@ class Membership:
             if (
                 sender not in self.core.table
                 and sender not in self._pending_introductions
-                and self._introductions.take(now)
+                and self._introductions.try_acquire(now)
             ):
                 self._introduce(sender, now, _MAX_INTRODUCTIONS)
             return
@@ -310,7 +310,7 @@ class Membership:
             log.debug("invalid gossip message from %s: %s", sender, error)
             return
         if incoming.sender == sender:
-            self._carry_out(self.core.receive(sender, incoming.message, now))
+            self._execute(self.core.receive(sender, incoming.message, now))
 
     def _introduce(self, peer: PeerId, now: float, left: int) -> None:
         """Send this node's heartbeat to a peer. Retry up to `left` times until the peer is a member."""
@@ -334,7 +334,7 @@ class Membership:
             self._addresses.pop(self._sources.popitem(last=False)[1], None)
 
     # --- what goes out ---
-    def _carry_out(self, instructions: Iterable[Instruction]) -> None:
+    def _execute(self, instructions: Iterable[Instruction]) -> None:
         written: dict[int, list[bytes]] = {}  # one message often goes to several nodes
         for instruction in instructions:
             if isinstance(instruction, Send):
@@ -365,7 +365,7 @@ class Membership:
         source = self._socket_address(to)
         if source is None:
             return
-        if self._datagrams.knows(to):
+        if self._datagrams.has_session(to):
             self._seal_and_send(to, piece, source)
             return
         now = self._clock()
@@ -431,7 +431,7 @@ def _encode_packets(me: PeerId, message: Message) -> list[bytes]:
             beats.clear()
             deaths.clear()
 
-    def make_room(signed: bytes) -> None:
+    def flush_if_full(signed: bytes) -> None:
         nonlocal room
         if len(signed) + _ENTRY_OVERHEAD_BYTES > room:
             close()
@@ -439,10 +439,10 @@ def _encode_packets(me: PeerId, message: Message) -> list[bytes]:
         room -= len(signed) + _ENTRY_OVERHEAD_BYTES
 
     for beat, age in message.beats:
-        make_room(beat.signed)
+        flush_if_full(beat.signed)
         beats.append((beat, age))
     for obituary in message.obituaries:
-        make_room(obituary.signed)
+        flush_if_full(obituary.signed)
         deaths.append(obituary)
     close()
     return pieces
@@ -474,13 +474,13 @@ async def has_nodes(membership: Membership, count: int) -> None:
     """Wait until there are at least `count` nodes, this one included."""
     enough = asyncio.Event()
 
-    def look(event: Event | None = None) -> None:
+    def check_count(event: Event | None = None) -> None:
         if (event is None or isinstance(event, Joined | Left)) and len(membership.core.table) >= count:
             enough.set()
 
-    unsubscribe = membership.subscribe(look)
+    unsubscribe = membership.subscribe(check_count)
     try:
-        look()
+        check_count()
         await enough.wait()
     finally:
         unsubscribe()

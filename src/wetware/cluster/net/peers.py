@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from wetware.cluster.keys.identity import NodeKey, PeerId
     from wetware.cluster.net.addresses import Address
     from wetware.cluster.net.membership import Event, Membership
-    from wetware.cluster.net.secure_connection import Secured
+    from wetware.cluster.net.secure_connection import TlsConnection
     from wetware.cluster.net.tls import Tls
     from wetware.schema.core_capnp import Session
 
@@ -215,7 +215,7 @@ class Peers:
         if not task.cancelled():
             task.exception()  # waiting callers already have it; asyncio would log it as never retrieved
 
-    def admit(self, secured: Secured) -> Connection:
+    def admit(self, secured: TlsConnection) -> Connection:
         """Start Cap'n Proto RPC on a secured connection, incoming or outgoing.
 
         Raises:
@@ -276,7 +276,7 @@ class Peers:
             self._notify_lost(event.peer, "the node has left")
         elif isinstance(event, Left):
             why = {"dead": "the node is dead", "expired": "the node stopped sending heartbeats"}
-            self.cut(event.peer, why[event.why])
+            self.abort_connections(event.peer, why[event.why])
         elif isinstance(event, Updated) and event.restarted:
             record = self._membership.record(event.peer)
             stale = [
@@ -287,7 +287,7 @@ class Peers:
             for connection in stale:
                 connection.kill("the node was restarted")
 
-    def cut(self, peer: PeerId, why: str) -> None:
+    def abort_connections(self, peer: PeerId, why: str) -> None:
         """Abort all connections to a node."""
         self._sessions.pop(peer, None)
         for connection in self._connections.pop(peer, {}):

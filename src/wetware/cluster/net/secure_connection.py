@@ -6,23 +6,23 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, cast
 
-from wetware.capnp.rpc.socket_transport import SocketTransport, take_over
+from wetware.capnp.rpc.socket_transport import SocketTransport, from_asyncio_transport
 from wetware.cluster.net.local_socket import is_local
 from wetware.cluster.net.tls_transport import TlsTransport
 from wetware.errors import BrokenError
 
 if TYPE_CHECKING:
-    from wetware.cluster.core.handshake import End
+    from wetware.cluster.core.handshake import PeerIdentity
     from wetware.cluster.net.tls import Tls
 
-__all__ = ["HANDSHAKE_TIMEOUT", "Secured", "secure"]
+__all__ = ["HANDSHAKE_TIMEOUT", "TlsConnection", "start_tls"]
 
 HANDSHAKE_TIMEOUT: Final = 5.0
 """The timeout for the TLS handshake, in seconds."""
 
 
 @dataclass(frozen=True, slots=True)
-class Secured:
+class TlsConnection:
     """An established TLS connection that has no asyncio protocol attached yet.
 
     Attributes:
@@ -32,17 +32,19 @@ class Secured:
     """
 
     transport: asyncio.Transport
-    peer: End
+    peer: PeerIdentity
     name: bytes
 
 
-async def secure(raw: asyncio.Transport, tls: Tls, peer: End, name: bytes, *, server: bool) -> Secured:
+async def start_tls(
+    raw: asyncio.Transport, tls: Tls, peer: PeerIdentity, name: bytes, *, server: bool
+) -> TlsConnection:
     """Begin TLS with `peer`; `name` becomes the connection's name.
 
     Raises:
         BrokenError: the peer has disconnected, or is not the expected one.
     """
-    raw = take_over(raw)
+    raw = from_asyncio_transport(raw)
     transport = TlsTransport(raw, tls.context(peer.peer, server=server), server=server)
     try:
         async with asyncio.timeout(HANDSHAKE_TIMEOUT):
@@ -55,6 +57,8 @@ async def secure(raw: asyncio.Transport, tls: Tls, peer: End, name: bytes, *, se
         raise
     if isinstance(raw, SocketTransport) and is_local(raw):
         raw.extra["ssl_object"] = transport.get_extra_info("ssl_object")
-        raw.hand_on(transport.leave())
-        return Secured(cast("asyncio.Transport", raw), peer, name)
-    return Secured(cast("asyncio.Transport", transport), peer, name)  # it has the methods, and not the base
+        raw.defer_to_next_protocol(transport.detach())
+        return TlsConnection(cast("asyncio.Transport", raw), peer, name)
+    return TlsConnection(
+        cast("asyncio.Transport", transport), peer, name
+    )  # it has the methods, and not the base

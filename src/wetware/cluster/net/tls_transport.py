@@ -99,7 +99,7 @@ class TlsTransport:
         else:
             self._handshake_done.set_exception(error)
 
-    def leave(self) -> bytes:
+    def detach(self) -> bytes:
         """Detach from the plain transport, and return the bytes read since the handshake."""
         return self._incoming.read()
 

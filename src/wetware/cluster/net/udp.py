@@ -62,19 +62,19 @@ class UdpSocket:
     async def start(self) -> None:
         """Begin to receive datagrams."""
         try:
-            self.listen()
+            self.resume_reading()
         except NotImplementedError:  # a loop without readers, such as Windows' own
             self._transport, _ = await self._loop.create_datagram_endpoint(
                 lambda: _Endpoint(self._receive), sock=self._sock
             )
 
-    def listen(self) -> None:
+    def resume_reading(self) -> None:
         """Start reading datagrams as soon as they arrive."""
         if not self._is_listening and self._transport is None:
             self._loop.add_reader(self._sock, self.read)
             self._is_listening = True
 
-    def rest(self) -> None:
+    def pause_reading(self) -> None:
         """Leave datagrams in the system's buffer until `read` is called."""
         if self._is_listening:
             self._loop.remove_reader(self._sock)
@@ -108,7 +108,7 @@ class UdpSocket:
         except OSError:
             self.unsent += 1
 
-    def send_everywhere(self, datagram: bytes, group: Any) -> None:
+    def send_on_all_interfaces(self, datagram: bytes, group: Any) -> None:
         """Send a datagram to a multicast group on every network of this machine."""
         for interface in interfaces():
             with contextlib.suppress(OSError):  # the interface has no multicast
@@ -125,7 +125,7 @@ class UdpSocket:
         if self._transport is not None:
             self._transport.close()
             return
-        self.rest()
+        self.pause_reading()
         self._sock.close()
 
 

@@ -33,14 +33,22 @@ from wetware.errors import InternalError
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-__all__ = ["Answer", "End", "Instruction", "Join", "Pairs", "Part", "Undo"]
+__all__ = [
+    "CompleteRequest",
+    "CreateLink",
+    "Instruction",
+    "KillLinkedProcess",
+    "LinkCoordinator",
+    "RemoveLink",
+    "RemoveLocalHalf",
+]
 
 P = TypeVar("P", bound="Hashable")
 T = TypeVar("T", bound="Hashable")
 
 
 @dataclass(frozen=True, slots=True)
-class Join(Generic[P, T]):
+class CreateLink(Generic[P, T]):
     """Create the local half, ask the other node to create its half, and report the outcome.
 
     Attributes:
@@ -53,35 +61,37 @@ class Join(Generic[P, T]):
 
 
 @dataclass(frozen=True, slots=True)
-class Part(Generic[P]):
+class RemoveLink(Generic[P]):
     """Ask the other node to remove its half, and report the outcome."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
-class Undo(Generic[P]):
+class RemoveLocalHalf(Generic[P]):
     """Remove the local half, if there is one."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
-class End(Generic[P]):
+class KillLinkedProcess(Generic[P]):
     """Remove the local half and kill its process, because the other node is lost."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
-class Answer(Generic[T]):
+class CompleteRequest(Generic[T]):
     """Complete a request, with `error` if it failed."""
 
     token: T
     error: Exception | None = None
 
 
-Instruction = Join[P, T] | Part[P] | Undo[P] | End[P] | Answer[T]
+Instruction = (
+    CreateLink[P, T] | RemoveLink[P] | RemoveLocalHalf[P] | KillLinkedProcess[P] | CompleteRequest[T]
+)
 
 
 @dataclass(slots=True)
@@ -93,7 +103,7 @@ class _Pair(Generic[T]):
     queued: dict[T, bool] = field(default_factory=dict)
 
 
-class Pairs(Generic[P, T]):
+class LinkCoordinator(Generic[P, T]):
     """The state of the process pairs whose links this node coordinates.
 
     A pair is tracked while it is linked or has pending requests. Pairs and tokens can be any hashable values.
@@ -106,8 +116,8 @@ class Pairs(Generic[P, T]):
     def __len__(self) -> int:
         return len(self._pairs)
 
-    def ask(self, pair: P, token: T, *, linked: bool) -> list[Instruction[P, T]]:
-        """Queue a request to link or unlink a pair. It gets exactly one `Answer`, now or later."""
+    def request(self, pair: P, token: T, *, linked: bool) -> list[Instruction[P, T]]:
+        """Queue a request to link or unlink a pair. It gets exactly one `CompleteRequest`, now or later."""
         state = self._pairs.setdefault(pair, _Pair())
         state.queued[token] = linked
         return self._next(pair, state)
@@ -118,7 +128,7 @@ class Pairs(Generic[P, T]):
         if state is not None:
             state.queued.pop(token, None)
 
-    def done(self, pair: P, *, stands: bool = True) -> list[Instruction[P, T]]:
+    def on_step_done(self, pair: P, *, stands: bool = True) -> list[Instruction[P, T]]:
         """Handle the other node's successful completion of the step.
 
         Args:
@@ -127,25 +137,29 @@ class Pairs(Generic[P, T]):
         """
         state, token, linked = self._finish_step(pair)
         state.linked = linked and stands
-        out: list[Instruction[P, T]] = [] if linked else [Undo(pair)]
-        return [*out, Answer(token), *self._next(pair, state)]
+        out: list[Instruction[P, T]] = [] if linked else [RemoveLocalHalf(pair)]
+        return [*out, CompleteRequest(token), *self._next(pair, state)]
 
-    def refused(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
+    def on_step_refused(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
         """Handle a link or unlink step that one of the nodes refused. The other node's state is unchanged."""
         state, token, linked = self._finish_step(pair)
-        out: list[Instruction[P, T]] = [Undo(pair)] if linked else []
-        return [*out, Answer(token, error), *self._next(pair, state)]
+        out: list[Instruction[P, T]] = [RemoveLocalHalf(pair)] if linked else []
+        return [*out, CompleteRequest(token, error), *self._next(pair, state)]
 
-    def lost(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
+    def on_connection_lost(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
         """Handle the loss of the connection before the other node responded (invariant 4).
 
         A join still succeeds: linking to a lost process is the same as linking to one that has ended.
         """
         state, token, linked = self._finish_step(pair)
         state.linked = False
-        return [End(pair), Answer(token, None if linked else error), *self._next(pair, state)]
+        return [
+            KillLinkedProcess(pair),
+            CompleteRequest(token, None if linked else error),
+            *self._next(pair, state),
+        ]
 
-    def over(self, pair: P) -> None:
+    def on_half_removed(self, pair: P) -> None:
         """Record that the local half is gone, because one of the two processes has ended or is lost."""
         state = self._pairs.get(pair)
         if state is not None:
@@ -166,10 +180,10 @@ class Pairs(Generic[P, T]):
             token = next(iter(state.queued))
             linked = state.queued.pop(token)
             if linked == state.linked:
-                out.append(Answer(token))
+                out.append(CompleteRequest(token))
             else:
                 state.step = token, linked
-                out.append(Join(pair, token) if linked else Part(pair))
+                out.append(CreateLink(pair, token) if linked else RemoveLink(pair))
         self._forget(pair, state)
         return out
 

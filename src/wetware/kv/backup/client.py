@@ -30,8 +30,8 @@ from wetware.kv.core.transaction import VERSION_GAP
 from wetware.schema.backup_capnp import Backups
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
-from wetware.services.blobs.core.manifest import AT_ONCE, PIECE
-from wetware.services.blobs.fetch import received_manifest
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE
+from wetware.services.blobs.fetch import fetch_manifest
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -167,7 +167,7 @@ class _Download:
         return len(cids) - len(missing), missing
 
     async def _read_blob(self, source: BlobSource, cid: BlobCid) -> None:
-        manifest, step = await received_manifest(source, cid), AT_ONCE // PIECE
+        manifest, step = await fetch_manifest(source, cid), MAX_BATCH_BYTES // PIECE
         for key, number in manifest.contents().items():
             if key in self._contents:
                 continue

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 
 from wetware.errors import LocalError
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
-from wetware.services.blobs.core.manifest import AT_ONCE, Manifest
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, Manifest
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -165,11 +165,15 @@ class BackupReader:
         return Manifest.parse(self.read(*self.blobs[cid]))
 
     def pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
-        """Return `count` consecutive chunks of a blob. Their total size must not exceed `AT_ONCE` bytes."""
+        """Return `count` consecutive chunks of a blob. Their total size is at most `MAX_BATCH_BYTES`."""
         manifest = self.manifest(cid)
         pieces = list(manifest.run(first, count)) if 0 < count <= manifest.count - first else []
         keys = [manifest.key(piece.entry) for piece in pieces]
-        if not pieces or sum(each.size for each in pieces) > AT_ONCE or {*keys} - self._contents.keys():
+        if (
+            not pieces
+            or sum(each.size for each in pieces) > MAX_BATCH_BYTES
+            or {*keys} - self._contents.keys()
+        ):
             raise LocalError(f"cannot read {count} chunks at index {first} of the blob {cid}")
         parts = zip(keys, pieces, strict=True)
         return b"".join(self.read(self._contents[key] + piece.offset, piece.size) for key, piece in parts)

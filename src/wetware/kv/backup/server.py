@@ -26,12 +26,12 @@ from wetware.kv.backup.chunks import decode_chunk, encode_chunks
 from wetware.kv.backup.targets import EmbeddedRestore
 from wetware.kv.blob_owners import parse_holds
 from wetware.kv.core.group import TwoStoresError
-from wetware.kv.core.transaction import PAGE
+from wetware.kv.core.transaction import MAX_PAGE_ITEMS
 from wetware.kv.embedded import EmbeddedEngine
 from wetware.kv.etcd import EtcdEngine
 from wetware.kv.etcd.restore import EtcdRestore
-from wetware.kv.named_blobs import RECORDS
-from wetware.kv.server import RESERVED
+from wetware.kv.named_blobs import RECORD_PREFIX
+from wetware.kv.server import RESERVED_PREFIX
 from wetware.schema.backup_capnp import Backups, Backups_Server, Restore_Server, Snapshot_Server
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.source_server import SourceServer
@@ -136,14 +136,14 @@ class _Transfer:
         self._written: set[int] = set()
         self._records: list[Item] = []
 
-    def note(self, items: Sequence[Item]) -> None:
+    def track_blobs(self, items: Sequence[Item]) -> None:
         self._written.update(hash((item.key, item.version)) for item in items)
-        self._records += [item for item in items if item.key.startswith(RECORDS)]
+        self._records += [item for item in items if item.key.startswith(RECORD_PREFIX)]
 
-    def named(self) -> dict[BlobCid, set[Hold]]:
+    def named_blobs(self) -> dict[BlobCid, set[Hold]]:
         named: dict[BlobCid, set[Hold]] = {}
         for record in self._records:
-            key = record.key.removeprefix(RECORDS)
+            key = record.key.removeprefix(RECORD_PREFIX)
             if hash((key, record.version)) in self._written:  # otherwise the key was overwritten since
                 for cid, hold in parse_holds(key, record.value):
                     named.setdefault(cid, set()).add(hold)
@@ -169,17 +169,17 @@ class _SnapshotServer(Snapshot_Server):
             while (chunk := next(self._chunks, None)) is None:
                 page = await anext(self._pages, None)
                 if page is None:
-                    self._cids = [cid.binary for cid in self.transfer.named()]
+                    self._cids = [cid.binary for cid in self.transfer.named_blobs()]
                     return {}
                 items = [item for item in page if not item.lease]
-                self.transfer.note(items)
+                self.transfer.track_blobs(items)
                 self._chunks = encode_chunks(items)
             return {"chunk": chunk}
 
     async def blobs(self, *, start: int, context: Any) -> Any:
         if self._cids is None:
             raise LocalError("the snapshot's blobs are not known yet: read all its items first")
-        return {"cids": self._cids[start : start + PAGE]}
+        return {"cids": self._cids[start : start + MAX_PAGE_ITEMS]}
 
     async def source(self, *, cid: Any, context: Any) -> Any:
         fetcher, blob = await self._blobs.opened(), BlobCid(bytes(cid))
@@ -224,9 +224,13 @@ class _RestoreServer(Restore_Server):
             )  # running watches must not be ahead of the new store
             for item in items:
                 after = item.key
-                if not (after.startswith(RECORDS) or (item.lease and after.startswith(RESERVED))):
+                if not (
+                    after.startswith(RECORD_PREFIX) or (item.lease and after.startswith(RESERVED_PREFIX))
+                ):
                     found = (
-                        "jobs, services or secrets" if after.startswith(RESERVED) else f"the key {after!r}"
+                        "jobs, services or secrets"
+                        if after.startswith(RESERVED_PREFIX)
+                        else f"the key {after!r}"
                     )
                     raise RemoteError(
                         f"cannot restore into a store that has data ({found}): start the nodes with empty "
@@ -264,13 +268,13 @@ class _RestoreServer(Restore_Server):
                 if item.key <= self._last_key or self._referenced_blobs is not None:
                     raise LocalError(f"the backup is invalid: the key {item.key!r} is out of order")
                 self._last_key, self._min_revision = item.key, max(self._min_revision, item.version + 1)
-            self.transfer.note(items)
+            self.transfer.track_blobs(items)
             await self._target.add(items)
 
     async def add_blob(self, *, cid: Any, source: BlobSource, context: Any) -> None:
         async with self._step():
             if self._referenced_blobs is None:
-                self._referenced_blobs = self.transfer.named()
+                self._referenced_blobs = self.transfer.named_blobs()
             blob = BlobCid(bytes(cid))
             for hold in self._referenced_blobs.get(blob, ()):
                 await self._store.blobs.restore(blob, hold, source)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from wetware.kv.core.transaction import Item
-    from wetware.kv.store_copy import LocalReplica
+    from wetware.kv.local_replica import LocalReplica
 
 __all__ = ["EmbeddedRestore", "RestoreTarget"]
 

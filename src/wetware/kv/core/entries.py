@@ -32,10 +32,10 @@ __all__ = [
     "NewerEntryError",
     "apply",
     "commit_entry",
-    "end_entry",
     "grant_entry",
     "outcome_of",
     "read_snapshot",
+    "revoke_leases_entry",
     "snapshot_parts",
     "success_revision",
 ]
@@ -116,7 +116,7 @@ def grant_entry(lease: Lease) -> bytes:
     return _ENTRY.pack(FORMAT, _GRANT) + _LEASE_DURATION.pack(lease.seconds) + lease.home.encode()
 
 
-def end_entry(leases: Iterable[int]) -> bytes:
+def revoke_leases_entry(leases: Iterable[int]) -> bytes:
     """Encode the log entry that ends leases."""
     return _ENTRY.pack(FORMAT, _END) + b"".join(map(_NUMBER.pack, leases))
 

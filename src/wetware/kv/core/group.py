@@ -1,7 +1,7 @@
 """Membership decisions: which node creates the store, which nodes vote, and which of two stores yields.
 
-Each node with a data directory describes its replica in its heartbeat (`Copy`). All decisions follow from
-these descriptions and from the members of the Raft group.
+Each node with a data directory describes its replica in its heartbeat (`ReplicaState`). All decisions follow
+from these descriptions and from the members of the Raft group.
 
 Invariants:
 
@@ -27,16 +27,24 @@ from wetware.errors import BrokenError, LocalError
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["COPY_KEY", "ETCD", "LOST_AFTER_SECONDS", "VOTER"]
-__all__ += ["Change", "Copy", "Route", "TwoStoresError", "must_yield", "next_change", "where"]
+__all__ = ["ETCD", "LOST_AFTER_SECONDS", "REPLICA_META_KEY", "VOTER_META"]
+__all__ += [
+    "Change",
+    "ReplicaState",
+    "Route",
+    "TwoStoresError",
+    "choose_route",
+    "must_drop_replica",
+    "next_change",
+]
 
 ETCD: Final = "etcd"
 """The store id that a node reports if its store is in etcd."""
-COPY_KEY: Final = "ww.store"
+REPLICA_META_KEY: Final = "ww.store"
 """The heartbeat metadata key that describes a node's replica."""
-VOTER: Final = "ww.voter=1"
+VOTER_META: Final = "ww.voter=1"
 """The heartbeat metadata of a voter. It is for display only: decisions use the Raft log."""
-VOTERS: Final = 3
+DEFAULT_VOTER_COUNT: Final = 3
 LARGE_CLUSTER_VOTERS: Final = 5
 LARGE_CLUSTER_NODES: Final = 7
 """The cluster size that gets more voters. A cluster this large often has two nodes down."""
@@ -48,7 +56,7 @@ class TwoStoresError(LocalError):
     """Two clusters have merged, and each of them has its own store with data."""
 
 
-class Copy(NamedTuple):
+class ReplicaState(NamedTuple):
     """The state of a node's replica, as its heartbeat reports it.
 
     Attributes:
@@ -65,14 +73,14 @@ class Copy(NamedTuple):
         return f"{self.store}.{self.member:x}.{'empty' if self.empty else 'full'}" if self.store else "none"
 
     @classmethod
-    def of(cls, meta: Sequence[str]) -> Copy | None:
+    def from_meta(cls, meta: Sequence[str]) -> ReplicaState | None:
         """Parse heartbeat metadata.
 
         Return None if the node has no data directory or the format is unknown.
         """
         for entry in meta:
             key, _, value = entry.partition("=")
-            if key == COPY_KEY:
+            if key == REPLICA_META_KEY:
                 if value == "none":
                     return cls()
                 try:
@@ -96,7 +104,7 @@ class Route(NamedTuple):
     peers: tuple[str, ...] = ()
 
 
-def where(me: str, copies: Mapping[str, Copy]) -> Route:
+def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> Route:
     """Choose the route for a request of this node.
 
     Args:
@@ -136,7 +144,7 @@ def where(me: str, copies: Mapping[str, Copy]) -> Route:
     return Route("found") if founder == me else Route("ask", (founder,))
 
 
-def must_yield(mine: Copy, other: Copy, replaced: Sequence[str] = ()) -> bool:
+def must_drop_replica(mine: ReplicaState, other: ReplicaState, replaced: Sequence[str] = ()) -> bool:
     """Return whether this node must drop its replica in favor of another node's store.
 
     Args:
@@ -169,7 +177,7 @@ def next_change(
     store: str,
     voters: Sequence[int],
     learners: Sequence[int],
-    copies: Mapping[str, Copy],
+    copies: Mapping[str, ReplicaState],
     silent: Mapping[int, float],
     zones: Mapping[str, str] | None = None,
 ) -> Change | None:
@@ -195,10 +203,10 @@ def next_change(
     nodes = len(kept) + len(followers) + len(free)
     wanted = (
         LARGE_CLUSTER_VOTERS
-        if nodes >= (LARGE_CLUSTER_NODES if len(kept) <= VOTERS else LARGE_CLUSTER_VOTERS)
-        else VOTERS
+        if nodes >= (LARGE_CLUSTER_NODES if len(kept) <= DEFAULT_VOTER_COUNT else LARGE_CLUSTER_VOTERS)
+        else DEFAULT_VOTER_COUNT
     )
-    missing = max(wanted - len(kept), 0) if nodes >= VOTERS else 0
+    missing = max(wanted - len(kept), 0) if nodes >= DEFAULT_VOTER_COUNT else 0
     if len(followers) < (missing or int(len(kept) == 1)) and free:
         taken = {zones.get(peers[member]) for member in (*kept, *followers) if member in peers}
         return Change("learner", min(free, key=lambda peer: (zones.get(peer) in taken, peer)), 0)

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from wetware.errors import RemoteError
 
-__all__ = ["History", "Lineage", "decode", "encode", "forks", "merged"]
+__all__ = ["History", "Lineage", "decode", "diverged_members", "encode", "merge_histories"]
 
 MAX_STARTS: Final = 100
 MAX_MEMBERS: Final = 32
@@ -59,7 +59,7 @@ History = dict[int, Lineage]
 """The lineages that a replica knows, by member id."""
 
 
-def forks(mine: History, theirs: History) -> set[int]:
+def diverged_members(mine: History, theirs: History) -> set[int]:
     """Return the ids of the members whose lineages diverge between the two histories."""
     shared = mine.keys() & theirs.keys()
     return {
@@ -67,7 +67,7 @@ def forks(mine: History, theirs: History) -> set[int]:
     }
 
 
-def merged(mine: History, theirs: History, members: set[int]) -> History:
+def merge_histories(mine: History, theirs: History, members: set[int]) -> History:
     """Merge two histories that do not conflict.
 
     At most `MAX_MEMBERS` lineages are retained, with priority for the ids in `members`.

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-__all__ = ["RECORD_FROM_SECONDS", "RECORD_UNTIL_SECONDS", "inherit"]
+__all__ = ["RECORD_FROM_SECONDS", "RECORD_UNTIL_SECONDS", "select_inherited_voters"]
 
 RECORD_FROM_SECONDS: Final = 2.0
 """The delay before voters are recorded, so that all heartbeats can arrive.
@@ -32,7 +32,7 @@ RECORD_UNTIL_SECONDS: Final = 60.0
 """The end of the recording period. It gives voters that restart along with this node time to return."""
 
 
-def inherit(
+def select_inherited_voters(
     recorded: Mapping[int, str], voters: Collection[int], claims: Mapping[str, int], granted: Collection[str]
 ) -> dict[int, str]:
     """Return the peer ids of the inherited voters, by member id.

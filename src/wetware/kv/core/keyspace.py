@@ -24,8 +24,8 @@ from sortedcontainers import SortedList  # type: ignore[import-untyped]  # the p
 
 from wetware.errors import LimitError, RemoteError
 from wetware.kv.core.transaction import (
+    MAX_PAGE_ITEMS,
     MAX_TRANSACTION,
-    PAGE,
     Committed,
     CompactedError,
     Event,
@@ -208,7 +208,7 @@ class Keyspace:
         row = self._rows.get(key)
         return None if row is None else _item(key, row)
 
-    def page(self, prefix: str, after: str = "", limit: int = PAGE) -> tuple[list[Item], bool]:
+    def page(self, prefix: str, after: str = "", limit: int = MAX_PAGE_ITEMS) -> tuple[list[Item], bool]:
         """Return a page of the items with `prefix` after the key `after`, and whether more follow."""
         found: list[Item] = []
         size = 0
@@ -242,7 +242,11 @@ class Keyspace:
             self._events_until(since), len(self._events)
         ):  # `islice` would iterate from the start
             key, value, version = self._events[at]
-            if found and (len(found) >= PAGE or size > MAX_TRANSACTION) and version != found[-1].version:
+            if (
+                found
+                and (len(found) >= MAX_PAGE_ITEMS or size > MAX_TRANSACTION)
+                and version != found[-1].version
+            ):
                 return found, found[-1].version
             if key.startswith(prefix):
                 found.append(Event(key, value, version))
@@ -268,7 +272,7 @@ class Keyspace:
         events = self._compacted, self._events.copy()
         return State(self.revision, self.size, self.leases.copy(), self._rows.copy(), events)
 
-    def skip(self, revisions: int) -> None:
+    def skip_revisions(self, revisions: int) -> None:
         """Advance the revision counter. Existing watches fail, because they may have seen lost changes."""
         self.revision = self._compacted = self.revision + revisions
         self._events, self._event_bytes = [], 0

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from wetware.errors import LimitError, LocalError, RemoteError
 
-__all__ = ["MAX_KEY", "MAX_KEYS", "MAX_TRANSACTION", "PAGE", "VERSION_GAP"]
+__all__ = ["MAX_KEY", "MAX_KEYS", "MAX_PAGE_ITEMS", "MAX_TRANSACTION", "VERSION_GAP"]
 __all__ += ["Committed", "CompactedError", "Event", "Item", "Lease", "Transaction", "key_size"]
 
 MAX_KEY: Final = 1024
@@ -16,7 +16,7 @@ MAX_KEYS: Final = 128
 """The maximum number of keys that one transaction compares, writes and deletes; etcd's default."""
 MAX_TRANSACTION: Final = 1 << 20
 """The maximum bytes of keys and values in a transaction. etcd accepts 1.5 MiB, including its overhead."""
-PAGE: Final = 1000
+MAX_PAGE_ITEMS: Final = 1000
 """The maximum number of items or events in one response. `MAX_TRANSACTION` limits their bytes."""
 VERSION_GAP: Final = 1_000_000_000
 """Versions that a restore or a recovery skips: the old store may have issued them as fencing tokens."""

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
 from wetware.kv.core.transaction import CompactedError
-from wetware.kv.etcd.numbering import MARKER
+from wetware.kv.etcd.numbering import NUMBERING_KEY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -62,7 +62,7 @@ class Compactor:
                 reported = bool(problem)
 
     async def _revision(self) -> int:
-        return int((await self._keyspace.txn(success=[self._keyspace.read(MARKER)])).header.revision)
+        return int((await self._keyspace.txn(success=[self._keyspace.read(NUMBERING_KEY)])).header.revision)
 
     async def compact(self, clock: Callable[[], float]) -> None:
         """Record the current revision, and compact the history that is older than the retention period."""
@@ -98,7 +98,7 @@ class Compactor:
         if self._retention is not None:
             return self._failure
         try:
-            response = await self._keyspace.txn(success=[self._keyspace.read(MARKER, revision=1)])
+            response = await self._keyspace.txn(success=[self._keyspace.read(NUMBERING_KEY, revision=1)])
         except CompactedError:
             return ""
         if response.header.revision < WARN_AT_REVISIONS:

@@ -92,7 +92,7 @@ class Connection:
         while True:
             member = await self._ready(deadline)
             try:
-                async with self.pending(deadline, 0.0 if idempotent else WRITE_GRACE_SECONDS):
+                async with self.call_deadline(deadline, 0.0 if idempotent else WRITE_GRACE_SECONDS):
                     return await member.call(request)
             except BrokenError as error:
                 if not idempotent and not isinstance(error, NotSentError):
@@ -104,7 +104,7 @@ class Connection:
             await asyncio.sleep(RETRY_INTERVAL_SECONDS)
 
     @contextlib.asynccontextmanager
-    async def pending(self, deadline: float | None = None, grace: float = 0.0) -> AsyncIterator[None]:
+    async def call_deadline(self, deadline: float | None = None, grace: float = 0.0) -> AsyncIterator[None]:
         """Limit the duration of a call: raise `BrokenError` at the deadline, or after an interruption.
 
         After `interrupt`, the call has `grace` more seconds to finish.
@@ -188,10 +188,10 @@ class Connection:
                     self._reconnect(member)
             except WetwareError:  # the member works; each call reports the rejected login or permission
                 responded = loop.time()
-                self._use(member, self._term)
+                self._switch_member(member, self._term)
             else:
                 responded = loop.time()
-                self._use(member, term)
+                self._switch_member(member, term)
             finally:
                 late.cancel()
             if not self._healthy:
@@ -220,7 +220,7 @@ class Connection:
             self._healthy = False
             self._failure_suspected.set()
 
-    def _use(self, member: Member, term: int) -> None:
+    def _switch_member(self, member: Member, term: int) -> None:
         self._errors.pop(member, None)
         if self._healthy and member is not self._current:
             return

@@ -19,7 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LimitError, RemoteError, WetwareError
-from wetware.kv.core.transaction import MAX_KEYS, PAGE, Committed
+from wetware.kv.core.transaction import MAX_KEYS, MAX_PAGE_ITEMS, Committed
 from wetware.kv.etcd.compaction import Compactor
 from wetware.kv.etcd.keyspace import EtcdKeyspace
 from wetware.kv.etcd.member import LeaseExistsError
@@ -85,7 +85,7 @@ class EtcdEngine:
         return await self._page(prefix, after, limit)
 
     async def _page(self, prefix: str, after: str, limit: int, at: int = 0) -> tuple[list[Item], bool, int]:
-        start, end = f"{after}\0" if after and after >= prefix else prefix, self.keys.end_of(prefix)
+        start, end = f"{after}\0" if after and after >= prefix else prefix, self.keys.prefix_range_end(prefix)
         while True:
             try:
                 read = self.keys.read(start, range_end=end, limit=limit, revision=at)
@@ -104,14 +104,14 @@ class EtcdEngine:
 
     async def snapshot(self) -> tuple[int, int, AsyncIterator[Sequence[Item]]]:
         """Return the store's version, the approximate item count, and an iterator over a snapshot's pages."""
-        count = self.keys.read("", range_end=self.keys.end_of(""), count_only=True)
+        count = self.keys.read("", range_end=self.keys.prefix_range_end(""), count_only=True)
         response, numbering = await self.keys.run([count])
         revision = response.header.revision
 
         async def pages() -> AsyncIterator[Sequence[Item]]:
             after, more = "", True
             while more:
-                items, more, _ = await self._page("", after, PAGE, revision)
+                items, more, _ = await self._page("", after, MAX_PAGE_ITEMS, revision)
                 after = items[-1].key if items else after
                 yield items
 
@@ -134,10 +134,12 @@ class EtcdEngine:
             return Committed(done=False, revision=version, found=tuple(items))
         response = None
         while response is None:
-            numbering = await keys.usable()
-            compare = [keys.unchanged(*each) for each in (await self._revisions(expected, numbering)).items()]
+            numbering = await keys.current_numbering()
+            compare = [
+                keys.compare_revision(*each) for each in (await self._revisions(expected, numbering)).items()
+            ]
             reads = [keys.read(key) for key in expected]
-            response = await keys.guarded(numbering, writes, compare, reads, idempotent=False)
+            response = await keys.guarded_txn(numbering, writes, compare, reads, idempotent=False)
         version = response.header.revision + numbering.offset
         if response.succeeded:
             return Committed(done=True, revision=version)

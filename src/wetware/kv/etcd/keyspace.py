@@ -13,7 +13,7 @@ from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.transaction import MAX_KEYS, Item
 from wetware.kv.etcd.connection import Connection
 from wetware.kv.etcd.member import import_etcd_libraries
-from wetware.kv.etcd.numbering import MARKER, Numbering, index_key, original_versions
+from wetware.kv.etcd.numbering import NUMBERING_KEY, Numbering, index_key, original_versions
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -51,7 +51,7 @@ class EtcdKeyspace:
         """Return etcd's key for a key of the store."""
         return self._root + key.encode()
 
-    def end_of(self, prefix: str) -> bytes:
+    def prefix_range_end(self, prefix: str) -> bytes:
         """Return the end of the key range for a prefix.
 
         The last byte cannot overflow, as UTF-8 has no 0xff.
@@ -78,7 +78,7 @@ class EtcdKeyspace:
         request = self.rpc.DeleteRangeRequest(key=self.key(key), range_end=end)
         return self.rpc.RequestOp(request_delete_range=request)
 
-    def unchanged(self, key: str, revision: int) -> Any:
+    def compare_revision(self, key: str, revision: int) -> Any:
         """Build a comparison of a key's last revision; 0 stands for a missing key."""
         compare = self.rpc.Compare
         return compare(key=self.key(key), target=compare.MOD, result=compare.EQUAL, mod_revision=revision)
@@ -91,7 +91,7 @@ class EtcdKeyspace:
             lambda member: member.kv.Txn(request, metadata=member.metadata), idempotent=idempotent
         )
 
-    async def guarded(
+    async def guarded_txn(
         self,
         numbering: Numbering,
         success: Sequence[Any],
@@ -105,9 +105,12 @@ class EtcdKeyspace:
         If the marker has changed, update the cached numbering and return None.
         """
         response = await self.txn(
-            compare=[*compare, self.unchanged(MARKER, numbering.revision)],
+            compare=[*compare, self.compare_revision(NUMBERING_KEY, numbering.revision)],
             success=success,
-            failure=[*failure, self.read(MARKER)],  # this read also makes an empty transaction linearizable
+            failure=[
+                *failure,
+                self.read(NUMBERING_KEY),
+            ],  # this read also makes an empty transaction linearizable
             idempotent=idempotent,
         )
         self.highest_revision = max(self.highest_revision, response.header.revision)
@@ -118,12 +121,12 @@ class EtcdKeyspace:
     async def run(self, operations: Sequence[Any]) -> tuple[Any, Numbering]:
         """Run idempotent operations that work with any numbering. Return the response and the numbering."""
         while True:
-            numbering = await self.usable()
-            if (response := await self.guarded(numbering, operations)) is not None:
+            numbering = await self.current_numbering()
+            if (response := await self.guarded_txn(numbering, operations)) is not None:
                 return response, numbering
 
     # --- the marker
-    async def usable(self, *, fresh: bool = False) -> Numbering:
+    async def current_numbering(self, *, fresh: bool = False) -> Numbering:
         """Return the current numbering. Raises `BrokenError` during a restore.
 
         With `fresh`, the marker is read again if the cached value has expired.
@@ -142,7 +145,7 @@ class EtcdKeyspace:
     async def _read_marker(self, member: Member) -> int:
         started = asyncio.get_running_loop().time()
         response = await member.kv.Range(
-            self.rpc.RangeRequest(key=self.key(MARKER)), metadata=member.metadata
+            self.rpc.RangeRequest(key=self.key(NUMBERING_KEY)), metadata=member.metadata
         )
         if started > self._read_at:  # a slow member's response may be older than the last one
             self._read_at = started

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 __all__ = [
     "INTERNAL_PREFIX",
     "LEASE_COUNTER",
-    "MARKER",
+    "NUMBERING_KEY",
     "Numbering",
     "index_key",
     "original_versions",
@@ -32,7 +32,7 @@ __all__ = [
 
 INTERNAL_PREFIX: Final = "\0etcd/"
 """The prefix of the engine's own keys. Nodes of all versions hide keys that start with a zero byte."""
-MARKER: Final = f"{INTERNAL_PREFIX}numbering"
+NUMBERING_KEY: Final = f"{INTERNAL_PREFIX}numbering"
 LEASE_COUNTER: Final = f"{INTERNAL_PREFIX}lease"
 _ROW: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
 

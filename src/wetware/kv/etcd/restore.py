@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.errors import RemoteError
 from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
 from wetware.kv.etcd.keyspace import NUMBERING_TTL_SECONDS
-from wetware.kv.etcd.numbering import MARKER, index_key, pack_index
+from wetware.kv.etcd.numbering import NUMBERING_KEY, index_key, pack_index
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -34,15 +34,22 @@ class EtcdRestore:
     async def start(self, check_empty: Callable[[], Awaitable[None]]) -> None:
         """See `RestoreTarget.start`."""
         keys, compare = self._keyspace, self._keyspace.rpc.Compare
-        revision = (await keys.txn(success=[keys.read(MARKER)])).header.revision
+        revision = (await keys.txn(success=[keys.read(NUMBERING_KEY)])).header.revision
         await keys.refresh()
         if not keys.numbering.restoring:
             await check_empty()
-        everything = {"key": keys.key(""), "range_end": keys.end_of("")}
+        everything = {"key": keys.key(""), "range_end": keys.prefix_range_end("")}
         untouched = compare(**everything, target=compare.MOD, result=compare.LESS, mod_revision=revision + 1)
-        self._marker = await self._write(untouched, {MARKER: f"restoring {secrets.token_hex(8)}".encode()})
+        self._marker = await self._write(
+            untouched, {NUMBERING_KEY: f"restoring {secrets.token_hex(8)}".encode()}
+        )
         await asyncio.sleep(1.2 * NUMBERING_TTL_SECONDS)
-        await self._delete([keys.delete("", keys.key(MARKER)), keys.delete(f"{MARKER}\0", keys.end_of(""))])
+        await self._delete(
+            [
+                keys.delete("", keys.key(NUMBERING_KEY)),
+                keys.delete(f"{NUMBERING_KEY}\0", keys.prefix_range_end("")),
+            ]
+        )
 
     async def add(self, items: Sequence[Item]) -> None:
         """See `RestoreTarget.add`."""
@@ -58,29 +65,36 @@ class EtcdRestore:
             await self._add_batch(batch)
 
     async def _add_batch(self, batch: Sequence[Item]) -> None:
-        new = self._keyspace.unchanged(batch[0].key, 0)
+        new = self._keyspace.compare_revision(batch[0].key, 0)
         revision = await self._write(new, {item.key: item.value for item in batch})
         index = index_key(revision)
-        await self._write(self._keyspace.unchanged(index, 0), {index: pack_index(batch)})
+        await self._write(self._keyspace.compare_revision(index, 0), {index: pack_index(batch)})
 
     async def commit(self, floor: int) -> None:
         """See `RestoreTarget.commit`."""
-        await self._write(self._keyspace.unchanged(MARKER, self._marker), {MARKER: b"floor %d" % floor})
+        await self._write(
+            self._keyspace.compare_revision(NUMBERING_KEY, self._marker), {NUMBERING_KEY: b"floor %d" % floor}
+        )
         await self._keyspace.refresh()
 
     async def abort(self) -> None:
         """See `RestoreTarget.abort`."""
         if self._marker:
-            await self._delete([self._keyspace.delete("", self._keyspace.end_of(""))])
+            await self._delete([self._keyspace.delete("", self._keyspace.prefix_range_end(""))])
 
     async def _delete(self, operations: Sequence[Any]) -> None:
-        await self._keyspace.txn(compare=[self._keyspace.unchanged(MARKER, self._marker)], success=operations)
+        await self._keyspace.txn(
+            compare=[self._keyspace.compare_revision(NUMBERING_KEY, self._marker)], success=operations
+        )
 
     async def _write(self, condition: Any, puts: dict[str, bytes]) -> int:
         """Write keys exactly once, even if the request is retried. Return the revision of the write."""
         keys, first = self._keyspace, next(iter(puts))
         response = await keys.txn(
-            compare=[condition, *([keys.unchanged(MARKER, self._marker)] if self._marker else [])],
+            compare=[
+                condition,
+                *([keys.compare_revision(NUMBERING_KEY, self._marker)] if self._marker else []),
+            ],
             success=[keys.put(key, value) for key, value in puts.items()],
             failure=[keys.read(first)],
         )

@@ -19,7 +19,7 @@ from wetware.errors import BrokenError, RemoteError
 from wetware.kv.core.transaction import CompactedError, Event
 from wetware.kv.etcd.connection import RETRY_INTERVAL_SECONDS
 from wetware.kv.etcd.member import import_etcd_libraries
-from wetware.kv.etcd.numbering import INTERNAL_PREFIX, MARKER
+from wetware.kv.etcd.numbering import INTERNAL_PREFIX, NUMBERING_KEY
 
 if TYPE_CHECKING:
     from wetware.kv.etcd.keyspace import EtcdKeyspace
@@ -102,10 +102,10 @@ class Watches:
         if 0 < revision < response.header.revision:
             # Raises if compacted. A watch that starts exactly at the compacted revision would not, and
             # older etcd releases leave out that revision's deletions.
-            await keyspace.run([keyspace.read(MARKER, revision=revision)])
+            await keyspace.run([keyspace.read(NUMBERING_KEY, revision=revision)])
         create = rpc.WatchCreateRequest(
             key=keyspace.key(prefix),
-            range_end=keyspace.end_of(prefix),
+            range_end=keyspace.prefix_range_end(prefix),
             start_revision=revision + 1,
             fragment=True,
             progress_notify=True,  # without it, a quiet watch could not resume after a compaction
@@ -129,11 +129,11 @@ class Watches:
         if stream.member is not keyspace.connection.current or stream.numbering != keyspace.numbering:
             raise BrokenError("the watch stream is outdated after a failover or a restore")
         try:
-            async with keyspace.connection.pending():
+            async with keyspace.connection.call_deadline():
                 response = await stream.call.read()
         except self._grpc.aio.AioRpcError as error:
             raise BrokenError(f"the watch failed: {error.details()}") from None
-        if response is self._grpc.aio.EOF or await keyspace.usable(fresh=True) != stream.numbering:
+        if response is self._grpc.aio.EOF or await keyspace.current_numbering(fresh=True) != stream.numbering:
             raise BrokenError("the stream has ended")
         if response.compact_revision:
             raise CompactedError("etcd has compacted changes that this watch needs: read the items again")

@@ -14,9 +14,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from wetware.errors import ClosedError
-from wetware.leashes.approvals.local import questions_here
+from wetware.leashes.approvals.local import local_approval_requests
 from wetware.leashes.approvals.server import QuestionsServer, RemoteQuestions
-from wetware.leashes.approvals.sources import AddresseeFilter, Several
+from wetware.leashes.approvals.sources import AddresseeFilter, MergedSource
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import Policy
     from wetware.cluster.keys.identity import PeerId
     from wetware.host.cluster_peers import ClusterPeers
-    from wetware.leashes.approvals.question import Source
+    from wetware.leashes.approvals.question import ApprovalSource
     from wetware.schema.questions_capnp import Questions
 
-__all__ = ["ClusterQuestions"]
+__all__ = ["ClusterApprovals"]
 
 
-class ClusterQuestions:
+class ClusterApprovals:
     """The approval requests of this node and its peers.
 
     Args:
@@ -43,30 +43,30 @@ class ClusterQuestions:
         self,
         policy: Policy,
         peers: Callable[[], ClusterPeers | None],
-        functions: Callable[[PeerId], Source] | None = None,
+        functions: Callable[[PeerId], ApprovalSource] | None = None,
     ) -> None:
         self._policy = policy
         self._functions = functions
         self._peers = peers
 
-    def here(self, account: PeerId) -> QuestionsServer:
+    def local_source(self, account: PeerId) -> QuestionsServer:
         """Return the requests on this node that are addressed to an account."""
         return QuestionsServer(self._local_requests(account))
 
-    def _local_requests(self, account: PeerId) -> Source:
-        return AddresseeFilter(questions_here(), partial(self._policy.is_called, account))
+    def _local_requests(self, account: PeerId) -> ApprovalSource:
+        return AddresseeFilter(local_approval_requests(), partial(self._policy.has_name, account))
 
-    def everywhere(self, account: PeerId) -> QuestionsServer:
+    def cluster_source(self, account: PeerId) -> QuestionsServer:
         """Return the requests on all nodes that are addressed to an account."""
         own = self._local_requests(account)
-        durable: dict[str, Source] = {}
+        durable: dict[str, ApprovalSource] = {}
         if self._functions is not None:
             durable["functions"] = AddresseeFilter(
-                self._functions(account), partial(self._policy.is_called, account)
+                self._functions(account), partial(self._policy.has_name, account)
             )
-        known: dict[PeerId, Source] = {}
+        known: dict[PeerId, ApprovalSource] = {}
 
-        def sources() -> dict[str, Source]:
+        def sources() -> dict[str, ApprovalSource]:
             peers = self._peers()
             others = [] if peers is None else peers.others()
             for gone in known.keys() - set(others):
@@ -79,7 +79,7 @@ class ClusterQuestions:
                 **{str(peer): source for peer, source in known.items()},
             }
 
-        return QuestionsServer(Several(sources))
+        return QuestionsServer(MergedSource(sources))
 
     async def _peer_requests(self, peer: PeerId, account: PeerId) -> Questions:
         peers = self._peers()

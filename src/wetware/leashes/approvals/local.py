@@ -1,10 +1,10 @@
 """Exposes this program's approval requests and leashes to the user who runs it.
 
-    answer = await questions_here().ask("ada", "refund?", by="shop.py")
+    answer = await local_approval_requests().ask("ada", "refund?", by="shop.py")
 
 Invariants:
 
-1. The control socket (`doors.py`) exists as long as there is a request or a leash to show.
+1. The control socket (`control_sockets.py`) exists as long as there is a request or a leash to show.
 2. Through it, the user can answer only requests that are addressed to no one in particular, to their login
    name, or to the peer id of their clients.
 """
@@ -25,18 +25,18 @@ from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.keys.identity import PeerId
 from wetware.cluster.keys.key_paths import account_key
 from wetware.errors import LocalError, WetwareError
-from wetware.leashes.approvals.doors import new_control_socket
-from wetware.leashes.approvals.open_questions import OpenQuestions
+from wetware.leashes.approvals.control_sockets import new_control_socket
+from wetware.leashes.approvals.open_questions import PendingApprovals
 from wetware.leashes.approvals.server import QuestionsServer
 from wetware.leashes.approvals.sources import AddresseeFilter
-from wetware.leashes.shown import LeashesServer
+from wetware.leashes.visible_leashes import LeashesServer
 from wetware.schema.program_capnp import Program_Server
 
 if TYPE_CHECKING:
     from wetware.leashes.approvals.question import Question
-    from wetware.leashes.shown import VisibleLeash
+    from wetware.leashes.visible_leashes import VisibleLeash
 
-__all__ = ["program_name", "questions_here", "show"]
+__all__ = ["local_approval_requests", "program_name", "register_leash"]
 
 log: Final = logging.getLogger("wetware.services")
 
@@ -45,7 +45,7 @@ class _ControlServer(Program_Server):
     """The approval requests and leashes of one event loop, and their control socket."""
 
     def __init__(self) -> None:
-        self.open_questions = OpenQuestions(opened=self._on_new_request)
+        self.open_questions = PendingApprovals(opened=self._on_new_request)
         self.shown: list[VisibleLeash] = []
         self._serve_task: asyncio.Task[None] | None = None
 
@@ -95,12 +95,12 @@ def _control_server() -> _ControlServer:
     return _servers_by_loop[loop]
 
 
-def questions_here() -> OpenQuestions:
+def local_approval_requests() -> PendingApprovals:
     """Return this program's approval requests for the running event loop."""
     return _control_server().open_questions
 
 
-def show(leash: VisibleLeash) -> None:
+def register_leash(leash: VisibleLeash) -> None:
     """Make a leash visible to the user until this program exits."""
     here = _control_server()
     here.shown.append(leash)

@@ -1,6 +1,6 @@
 """The pending approval requests of this program, held in memory until they are answered.
 
-    answer = await questions_here().ask("ada", "refund?", by="shop.py")        # see `local.py`
+    answer = await local_approval_requests().ask("ada", "refund?", by="shop.py")        # see `local.py`
 
 Invariants:
 
@@ -24,7 +24,7 @@ from wetware.leashes.approvals.question import Question
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-__all__ = ["MAX_PER_ACCOUNT", "MAX_PER_REQUESTER", "RETENTION_SECONDS", "OpenQuestions"]
+__all__ = ["MAX_PER_ACCOUNT", "MAX_PER_REQUESTER", "RETENTION_SECONDS", "PendingApprovals"]
 
 MAX_PER_REQUESTER: Final = 16
 MAX_PER_ACCOUNT: Final = 256
@@ -45,7 +45,7 @@ class _PendingApproval:
         self.given_up = 0.0
 
 
-class OpenQuestions:
+class PendingApprovals:
     """The approval requests of one event loop. Implements `Source`.
 
     Args:

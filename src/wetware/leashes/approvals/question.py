@@ -1,7 +1,7 @@
-"""Approval requests (`Question`), and the interface for places that hold them (`Source`).
+"""Approval requests (`Question`), and the interface for places that hold them (`ApprovalSource`).
 
 `open_questions.py` holds this program's requests in memory. `ww approve` and `ww ui` list and answer the
-requests of every `Source` in the same way.
+requests of every `ApprovalSource` in the same way.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from wetware.base.records import record
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["CUT", "Question", "Source", "call_text"]
+__all__ = ["ELLIPSIS", "ApprovalSource", "Question", "call_text"]
 
-CUT: Final = "…"
+ELLIPSIS: Final = "…"
 """The placeholder for an omitted value."""
 
 
@@ -58,12 +58,12 @@ def call_text(name: str, arguments: Sequence[object], named: Mapping[str, object
         arguments, named = (request.get("method"), request.get("url")), {}
         if request.get("body"):
             named = {"body": request["body"]}
-    given = [CUT if value == CUT else repr(value) for value in arguments]
-    given += [f"{name}={CUT if value == CUT else repr(value)}" for name, value in named.items()]
+    given = [ELLIPSIS if value == ELLIPSIS else repr(value) for value in arguments]
+    given += [f"{name}={ELLIPSIS if value == ELLIPSIS else repr(value)}" for name, value in named.items()]
     return f"{name}({', '.join(given)})"
 
 
-class Source(Protocol):
+class ApprovalSource(Protocol):
     """A collection of open approval requests.
 
     Attributes:

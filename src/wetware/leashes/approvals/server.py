@@ -21,7 +21,7 @@ from wetware.schema.questions_capnp import Questions_Server
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from wetware.leashes.approvals.question import Source
+    from wetware.leashes.approvals.question import ApprovalSource
     from wetware.schema.questions_capnp import Questions
 
 __all__ = ["QUESTIONS", "QuestionsServer", "RemoteQuestions"]
@@ -41,7 +41,7 @@ class QuestionsServer(Questions_Server):
 
     __slots__ = ("_source",)
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: ApprovalSource) -> None:
         self._source = source
 
     async def list(self, *, after: int, context: Any) -> Any:
@@ -89,7 +89,7 @@ def _fields(question: Question) -> dict[str, object]:
 
 
 class RemoteQuestions:
-    """A `Source` backed by a remote `Questions` capability.
+    """A `ApprovalSource` backed by a remote `Questions` capability.
 
     Args:
         find: Returns the capability, reconnecting if necessary.

@@ -17,54 +17,54 @@ from wetware.errors import WetwareError
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-    from wetware.leashes.approvals.question import Question, Source
+    from wetware.leashes.approvals.question import ApprovalSource, Question
 
-__all__ = ["AddresseeFilter", "Several"]
+__all__ = ["AddresseeFilter", "MergedSource"]
 
 LIST_TIMEOUT_SECONDS: Final = 5.0
 """How long a source may take to list its requests."""
 
 
 class AddresseeFilter:
-    """A `Source` with only the requests that are addressed to one account.
+    """A `ApprovalSource` with only the requests that are addressed to one account.
 
     Args:
         source: All requests.
         asked: Returns whether a `Question.to` refers to the account.
     """
 
-    def __init__(self, source: Source, asked: Callable[[str], bool]) -> None:
+    def __init__(self, source: ApprovalSource, asked: Callable[[str], bool]) -> None:
         self._source = source
         self._is_addressee = asked
         self.silent: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
-        """See `Source.list`."""
+        """See `ApprovalSource.list`."""
         return [question for question in await self._source.list() if self._is_addressee(question.to)]
 
     async def answer(self, question: str, answer: object) -> bool:
-        """See `Source.answer`."""
+        """See `ApprovalSource.answer`."""
         mine = any(each.id == question for each in await self.list())
         return mine and await self._source.answer(question, answer)
 
     async def changed(self) -> None:
-        """See `Source.changed`."""
+        """See `ApprovalSource.changed`."""
         await self._source.changed()
 
 
-class Several:
-    """A `Source` that merges several others.
+class MergedSource:
+    """A `ApprovalSource` that merges several others.
 
     Args:
         sources: Returns the current sources by name.
     """
 
-    def __init__(self, sources: Callable[[], Mapping[str, Source]]) -> None:
+    def __init__(self, sources: Callable[[], Mapping[str, ApprovalSource]]) -> None:
         self._sources = sources
         self.silent: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:
-        """See `Source.list`."""
+        """See `ApprovalSource.list`."""
         sources = self._sources()
         answers = await asyncio.gather(
             *(asyncio.wait_for(source.list(), LIST_TIMEOUT_SECONDS) for source in sources.values()),
@@ -86,7 +86,7 @@ class Several:
         return sorted(found.values(), key=lambda question: question.since)
 
     async def answer(self, question: str, answer: object) -> bool:
-        """See `Source.answer`. A source's error is raised only if no other source has the request."""
+        """See `ApprovalSource.answer`. A source's error is raised only if no other source has the request."""
         problem: WetwareError | None = None
         for source in self._sources().values():
             try:
@@ -101,7 +101,7 @@ class Several:
         return False
 
     async def changed(self) -> None:
-        """See `Source.changed`."""
+        """See `ApprovalSource.changed`."""
         changes = [asyncio.ensure_future(source.changed()) for source in self._sources().values()]
         try:
             await asyncio.wait(changes, return_when=asyncio.FIRST_COMPLETED)

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from wetware.client.core.placement import Candidate
 
-__all__ = ["NO_NODE_SECONDS", "Begin", "Dispatch", "GiveUp", "Run"]
+__all__ = ["NO_NODE_SECONDS", "Dispatch", "FailRun", "Run", "StartRun"]
 
 RUNS_PER_CPU: Final = 2
 """Concurrent runs per CPU: one computes while the other is being transferred."""
@@ -66,7 +66,7 @@ class Run:
 
 
 @dataclass(frozen=True, slots=True)
-class Begin:
+class StartRun:
     """An instruction to start a run on a node."""
 
     run: Run
@@ -74,14 +74,14 @@ class Begin:
 
 
 @dataclass(frozen=True, slots=True)
-class GiveUp:
+class FailRun:
     """An instruction to fail a run, with the reason."""
 
     run: Run
     why: Literal["lost", "turned away", "nowhere"]
 
 
-Instruction = Begin | GiveUp
+Instruction = StartRun | FailRun
 
 
 class Dispatch:
@@ -117,18 +117,18 @@ class Dispatch:
         """The number of runs that are currently assigned to nodes."""
         return self._running.total()
 
-    def places(self) -> dict[Run, int]:
+    def queue_positions(self) -> dict[Run, int]:
         """Return the queue position of each waiting run, starting at 1."""
         return {run: place for place, run in enumerate(sorted(self._waiting, key=_number), 1)}
 
     # --- what happens
-    def ask(self, run: Run, now: float) -> list[Instruction]:
+    def submit(self, run: Run, now: float) -> list[Instruction]:
         """Submit a new run."""
         self._count += 1
         run.number = self._count
         return self._enqueue(run, now)
 
-    def seen(self, nodes: Sequence[Candidate], now: float) -> list[Instruction]:
+    def update_nodes(self, nodes: Sequence[Candidate], now: float) -> list[Instruction]:
         """Update the list of matching nodes. Call this about once a second while not `idle`."""
         self._nodes = {node.peer: node for node in nodes}
         self._full_until = {peer: until for peer, until in self._full_until.items() if until > now}
@@ -142,7 +142,7 @@ class Dispatch:
             self._last_match_time = now
         elif hopeless:
             given_up, self._waiting = list(self._waiting), {}
-            return [GiveUp(run, "nowhere") for run in given_up]
+            return [FailRun(run, "nowhere") for run in given_up]
         return self._start_queued_runs(now)
 
     def ended(self, run: Run, now: float) -> list[Instruction]:
@@ -169,7 +169,9 @@ class Dispatch:
             return self._count_rejection(run, now)
         run.tries -= 1
         return (
-            self._enqueue(run, now) if run.tries > 0 else [GiveUp(run, "lost"), *self._start_queued_runs(now)]
+            self._enqueue(run, now)
+            if run.tries > 0
+            else [FailRun(run, "lost"), *self._start_queued_runs(now)]
         )
 
     def refused(self, run: Run, now: float) -> list[Instruction]:
@@ -192,7 +194,7 @@ class Dispatch:
         return (
             self._enqueue(run, now)
             if run.turns <= MAX_REJECTIONS
-            else [GiveUp(run, "turned away"), *self._start_queued_runs(now)]
+            else [FailRun(run, "turned away"), *self._start_queued_runs(now)]
         )
 
     def _unassign(self, run: Run) -> str:
@@ -212,7 +214,7 @@ class Dispatch:
             chosen = least_loaded(free, shares)
             run.peer, run.server = chosen.peer, chosen.server
             self._running[run.peer] += 1
-            orders.append(Begin(run, run.peer))
+            orders.append(StartRun(run, run.peer))
         return orders
 
     def _nodes_with_capacity(self, now: float) -> list[Candidate]:

@@ -10,8 +10,8 @@ from wetware.raft.core.messages import (
     APPLY_THREAD,
     EMPTY_CONF_STATE,
     EMPTY_HARD_STATE,
-    FORWARDED,
-    NOBODY,
+    FORWARDED_TYPES,
+    NO_NODE,
     Change,
     ChangeType,
     ConfChange,
@@ -28,7 +28,7 @@ from wetware.raft.core.messages import (
     Transition,
     is_local_target,
 )
-from wetware.raft.core.rawnode import Proposed, RawNode, Status
+from wetware.raft.core.rawnode import ProposalResult, RawNode, Status
 from wetware.raft.core.ready import Ready
 from wetware.raft.core.storage import MemoryStorage, Storage
 
@@ -37,9 +37,9 @@ __all__ = [
     "APPLY_THREAD",
     "EMPTY_CONF_STATE",
     "EMPTY_HARD_STATE",
-    "FORWARDED",
-    "NOBODY",
+    "FORWARDED_TYPES",
     "NO_LIMIT",
+    "NO_NODE",
     "Change",
     "ChangeType",
     "ConfChange",
@@ -51,7 +51,7 @@ __all__ = [
     "MemoryStorage",
     "Message",
     "MessageType",
-    "Proposed",
+    "ProposalResult",
     "RawNode",
     "ReadMode",
     "ReadState",

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from wetware.raft.core import election, follower, leader
 from wetware.raft.core.errors import NoLeaderError
-from wetware.raft.core.messages import NOBODY, Message, MessageType, Role
+from wetware.raft.core.messages import NO_NODE, Message, MessageType, Role
 from wetware.raft.core.quorum import Vote
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.core.state import RaftState
 
-__all__ = ["STEPS"]
+__all__ = ["MESSAGE_HANDLERS"]
 
 
 def _propose(_raft: RaftState, _message: Message) -> None:
@@ -49,27 +49,27 @@ def _heartbeat(raft: RaftState, message: Message) -> None:
     follower.heartbeat(raft, message)
 
 
-def _install(raft: RaftState, message: Message) -> None:
+def _install_snapshot(raft: RaftState, message: Message) -> None:
     raft.become_follower(message.term, message.from_)
-    follower.install(raft, message)
+    follower.install_snapshot(raft, message)
 
 
 def _vote_response(raft: RaftState, message: Message) -> None:
     if raft.role is Role.CANDIDATE:
-        _count(raft, message)
+        _count_vote(raft, message)
 
 
 def _pre_vote_response(raft: RaftState, message: Message) -> None:
     if raft.role is Role.PRE_CANDIDATE:
-        _count(raft, message)
+        _count_vote(raft, message)
 
 
-def _count(raft: RaftState, message: Message) -> None:
+def _count_vote(raft: RaftState, message: Message) -> None:
     log = raft.log
     if message.reject and message.commit > log.committed and log.matches(message.commit, message.log_term):
         # The newly committed entries may change the voters: apply them first, then campaign again.
         log.commit_to(message.commit)
-        raft.become_follower(raft.term, NOBODY)
+        raft.become_follower(raft.term, NO_NODE)
         return
     raft.tracker.record_vote(message.from_, granted=not message.reject)
     result = raft.tracker.tally()
@@ -79,13 +79,13 @@ def _count(raft: RaftState, message: Message) -> None:
         elif raft.id in raft.tracker.votes:
             leader.become_leader(raft)
     elif result is Vote.LOST:
-        raft.become_follower(raft.term, NOBODY)
+        raft.become_follower(raft.term, NO_NODE)
 
 
-STEPS: dict[MessageType, Callable[[RaftState, Message], None]] = {
+MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.APP: _append,
     MessageType.HEARTBEAT: _heartbeat,
-    MessageType.SNAP: _install,
+    MessageType.SNAP: _install_snapshot,
     MessageType.PROP: _propose,
     MessageType.READ_INDEX: _read_index,
     MessageType.VOTE_RESP: _vote_response,

@@ -23,15 +23,15 @@ from typing import TYPE_CHECKING
 
 from wetware.base.native import mypyc_attr
 from wetware.raft.core.errors import ConfChangeError, ProtocolError
-from wetware.raft.core.messages import NOBODY, Change, ChangeType, ConfChange, ConfState
+from wetware.raft.core.messages import NO_NODE, Change, ChangeType, ConfChange, ConfState
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
 __all__ = [
     "EMPTY_MEMBERSHIP",
+    "ConfChangeProblem",
     "Membership",
-    "Misfit",
     "MisfitError",
     "apply",
     "check",
@@ -41,7 +41,7 @@ __all__ = [
 ]
 
 
-class Misfit(enum.Enum):
+class ConfChangeProblem(enum.Enum):
     """Why a membership change is invalid."""
 
     NO_VOTER = "it would leave no voter"
@@ -59,7 +59,7 @@ class MisfitError(ConfChangeError):
         misfit: the reason.
     """
 
-    def __init__(self, misfit: Misfit) -> None:
+    def __init__(self, misfit: ConfChangeProblem) -> None:
         super().__init__(f"the membership change was refused: {misfit.value}")
         self.misfit = misfit
 
@@ -123,7 +123,7 @@ class Membership:
             )
         if made.auto_leave and not made.joint:
             raise ProtocolError(f"the membership {state} has auto_leave set, but is not a joint membership")
-        if NOBODY in made.ids():
+        if NO_NODE in made.ids():
             raise ProtocolError(f"the membership {state} names a node with the id zero")
         return made
 
@@ -144,7 +144,7 @@ def apply(membership: Membership, change: ConfChange) -> Membership:
     return simple(membership, change.changes)
 
 
-def check(membership: Membership, change: ConfChange, *, pending: bool) -> Misfit | None:
+def check(membership: Membership, change: ConfChange, *, pending: bool) -> ConfChangeProblem | None:
     """Return why a leader must not append a change, or None if it may.
 
     A leader that lets only one unapplied change into its log, and checks each against the membership that it
@@ -156,7 +156,7 @@ def check(membership: Membership, change: ConfChange, *, pending: bool) -> Misfi
         pending: whether the log may hold another change that is not applied yet.
     """
     if pending:
-        return Misfit.PENDING
+        return ConfChangeProblem.PENDING
     try:
         apply(membership, change)
     except MisfitError as error:
@@ -171,10 +171,10 @@ def simple(membership: Membership, changes: Iterable[Change]) -> Membership:
         MisfitError: the membership is joint, more than one voter would change, or none would be left.
     """
     if membership.joint:
-        raise MisfitError(Misfit.JOINT)
+        raise MisfitError(ConfChangeProblem.JOINT)
     changed = _change(membership, changes)
     if len(membership.voters ^ changed.voters) > 1:
-        raise MisfitError(Misfit.MANY_VOTERS)
+        raise MisfitError(ConfChangeProblem.MANY_VOTERS)
     return changed
 
 
@@ -185,9 +185,9 @@ def enter_joint(membership: Membership, changes: Iterable[Change], *, auto_leave
         MisfitError: the membership is already joint or has no voters, or no voter would be left.
     """
     if membership.joint:
-        raise MisfitError(Misfit.JOINT)
+        raise MisfitError(ConfChangeProblem.JOINT)
     if not membership.voters:
-        raise MisfitError(Misfit.NOTHING_TO_JOIN)
+        raise MisfitError(ConfChangeProblem.NOTHING_TO_JOIN)
     return replace(_change(replace(membership, outgoing=membership.voters), changes), auto_leave=auto_leave)
 
 
@@ -198,7 +198,7 @@ def leave_joint(membership: Membership) -> Membership:
         MisfitError: the membership is not joint.
     """
     if not membership.joint:
-        raise MisfitError(Misfit.NOT_JOINT)
+        raise MisfitError(ConfChangeProblem.NOT_JOINT)
     return Membership(voters=membership.voters, learners=membership.learners | membership.learners_next)
 
 
@@ -209,7 +209,7 @@ def _change(membership: Membership, changes: Iterable[Change]) -> Membership:
         set(membership.learners_next),
     )
     for kind, node_id in changes:
-        if node_id == NOBODY or kind is ChangeType.UPDATE:
+        if node_id == NO_NODE or kind is ChangeType.UPDATE:
             continue
         for role in (voters, learners, learners_next):
             role.discard(node_id)
@@ -218,7 +218,7 @@ def _change(membership: Membership, changes: Iterable[Change]) -> Membership:
         elif kind is ChangeType.ADD_LEARNER:
             (learners_next if node_id in membership.outgoing else learners).add(node_id)
     if not voters:
-        raise MisfitError(Misfit.NO_VOTER)
+        raise MisfitError(ConfChangeProblem.NO_VOTER)
     return replace(
         membership,
         voters=frozenset(voters),

@@ -21,12 +21,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.raft.core.messages import NOBODY, EntryType, Message, MessageType, Role
+from wetware.raft.core.messages import NO_NODE, EntryType, Message, MessageType, Role
 
 if TYPE_CHECKING:
     from wetware.raft.core.state import RaftState
 
-__all__ = ["TRANSFER", "answer", "campaign", "campaign_if_eligible"]
+__all__ = ["TRANSFER", "campaign", "campaign_if_eligible", "handle_vote_request"]
 
 TRANSFER = b"transfer"
 """The context of a vote request that is part of a leadership transfer."""
@@ -57,7 +57,7 @@ def campaign(raft: RaftState, context: bytes = b"") -> None:
 def _become_pre_candidate(raft: RaftState) -> None:
     # Neither term nor vote nor timer changes.
     raft.tracker.votes = {}
-    raft.lead = NOBODY
+    raft.lead = NO_NODE
     raft.role = Role.PRE_CANDIDATE
 
 
@@ -88,13 +88,13 @@ def _request_votes(
             )
 
 
-def answer(raft: RaftState, message: Message) -> None:
+def handle_vote_request(raft: RaftState, message: Message) -> None:
     """Respond to a vote request for the current term, or a pre-vote request for this or a later term."""
     pre_vote = message.type is MessageType.PRE_VOTE
     response = MessageType.PRE_VOTE_RESP if pre_vote else MessageType.VOTE_RESP
     free = (
         raft.vote == message.from_  # repeated: the answer may have been lost
-        or (raft.vote == NOBODY and raft.lead == NOBODY)
+        or (raft.vote == NO_NODE and raft.lead == NO_NODE)
         or (pre_vote and message.term > raft.term)
     )
     if free and raft.log.is_up_to_date(message.index, message.log_term):

@@ -18,14 +18,14 @@ from typing import TYPE_CHECKING
 from wetware.raft.core import election
 from wetware.raft.core.config import ReadMode
 from wetware.raft.core.errors import NoLeaderError, ProtocolError, RefusedError
-from wetware.raft.core.messages import NOBODY, Message, MessageType, ReadState
+from wetware.raft.core.messages import NO_NODE, Message, MessageType, ReadState
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.raft.core.state import RaftState
 
-__all__ = ["STEPS", "append", "heartbeat", "install"]
+__all__ = ["MESSAGE_HANDLERS", "append", "heartbeat", "install_snapshot"]
 
 
 def _record_leader_contact(raft: RaftState, message: Message) -> None:
@@ -43,9 +43,9 @@ def _heartbeat(raft: RaftState, message: Message) -> None:
     heartbeat(raft, message)
 
 
-def _install(raft: RaftState, message: Message) -> None:
+def _install_snapshot(raft: RaftState, message: Message) -> None:
     _record_leader_contact(raft, message)
-    install(raft, message)
+    install_snapshot(raft, message)
 
 
 def append(raft: RaftState, message: Message) -> None:
@@ -78,7 +78,7 @@ def heartbeat(raft: RaftState, message: Message) -> None:
     raft.send(Message(MessageType.HEARTBEAT_RESP, to=message.from_, context=message.context))
 
 
-def install(raft: RaftState, message: Message) -> None:
+def install_snapshot(raft: RaftState, message: Message) -> None:
     """Install a snapshot unless the log already covers it, and respond with the resulting index.
 
     Raises:
@@ -91,7 +91,7 @@ def install(raft: RaftState, message: Message) -> None:
 
 
 def _propose(raft: RaftState, message: Message) -> None:
-    if raft.lead == NOBODY:
+    if raft.lead == NO_NODE:
         raise NoLeaderError("no leader is known, so the proposal was dropped; try again after the election")
     if not raft.config.forward_proposals:
         raise RefusedError(f"this node does not forward proposals; propose to the leader, node {raft.lead}")
@@ -103,7 +103,7 @@ def _forward(raft: RaftState, message: Message) -> None:
 
 
 def _read_index(raft: RaftState, message: Message) -> None:
-    if raft.lead == NOBODY:
+    if raft.lead == NO_NODE:
         raise NoLeaderError("no leader is known, so the read was dropped; try again after the election")
     _forward(raft, message)
 
@@ -115,7 +115,7 @@ def _read_index_response(raft: RaftState, message: Message) -> None:
 
 
 def _transfer(raft: RaftState, message: Message) -> None:
-    if raft.lead != NOBODY:
+    if raft.lead != NO_NODE:
         _forward(raft, message)
 
 
@@ -126,13 +126,13 @@ def _timeout_now(raft: RaftState, _message: Message) -> None:
 
 def _forget_leader(raft: RaftState, _message: Message) -> None:
     if raft.config.read_mode is not ReadMode.LEASE:
-        raft.lead = NOBODY
+        raft.lead = NO_NODE
 
 
-STEPS: dict[MessageType, Callable[[RaftState, Message], None]] = {
+MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.APP: _append,
     MessageType.HEARTBEAT: _heartbeat,
-    MessageType.SNAP: _install,
+    MessageType.SNAP: _install_snapshot,
     MessageType.PROP: _propose,
     MessageType.READ_INDEX: _read_index,
     MessageType.READ_INDEX_RESP: _read_index_response,

@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING
 
 from wetware.errors import LocalError
 from wetware.raft.core import replication
-from wetware.raft.core.confchange import Misfit, MisfitError
+from wetware.raft.core.confchange import ConfChangeProblem, MisfitError
 from wetware.raft.core.config import ReadMode
 from wetware.raft.core.errors import ProtocolError, RefusedError
 from wetware.raft.core.messages import (
-    NOBODY,
+    NO_NODE,
     ConfChange,
     Entry,
     EntryType,
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.core.state import RaftState
 
-__all__ = ["STEPS", "become_leader", "leave_joint_if_due", "tick"]
+__all__ = ["MESSAGE_HANDLERS", "become_leader", "leave_joint_if_due", "tick"]
 
 
 def become_leader(raft: RaftState) -> None:
@@ -68,7 +68,7 @@ def tick(raft: RaftState) -> None:
             _check_quorum(raft)
             if raft.role is not Role.LEADER:
                 return
-        raft.transferee = NOBODY
+        raft.transferee = NO_NODE
     if raft.heartbeat_elapsed >= raft.config.heartbeat_tick:
         raft.heartbeat_elapsed = 0
         _broadcast_heartbeat(raft)
@@ -76,7 +76,7 @@ def tick(raft: RaftState) -> None:
 
 def _check_quorum(raft: RaftState) -> None:
     if not raft.tracker.quorum_active():
-        raft.become_follower(raft.term, NOBODY)
+        raft.become_follower(raft.term, NO_NODE)
         return
     raft.tracker.clear_active(raft.id)
 
@@ -104,7 +104,7 @@ def _propose(raft: RaftState, message: Message) -> None:
         raise LocalError("the proposal is empty: it needs at least one entry")
     if raft.id not in raft.tracker.progress:
         raise RefusedError("this node was removed from the membership; propose to another node")
-    if raft.transferee != NOBODY:
+    if raft.transferee != NO_NODE:
         raise RefusedError(
             f"leadership is being transferred to node {raft.transferee}; try again in a moment"
         )
@@ -132,8 +132,8 @@ def _accepts_conf_change(raft: RaftState, change: ConfChange, pending_index: int
     """
     if not raft.config.validate_conf_changes:
         return True
-    misfit = raft.conf_change_misfit(change, pending_index)
-    if misfit is Misfit.NO_VOTER and local:
+    misfit = raft.conf_change_problem(change, pending_index)
+    if misfit is ConfChangeProblem.NO_VOTER and local:
         raise MisfitError(misfit)
     return misfit is None
 
@@ -157,7 +157,7 @@ def _append_response(raft: RaftState, message: Message) -> None:
     progress = raft.tracker.progress.get(message.from_)
     if progress is None:
         return
-    result = replication.append_answer(raft, message)
+    result = replication.handle_append_response(raft, message)
     if result.committed:
         for requester, context in raft.reads.release():
             _begin_read(raft, requester, context)
@@ -168,11 +168,11 @@ def _append_response(raft: RaftState, message: Message) -> None:
 def _heartbeat_response(raft: RaftState, message: Message) -> None:
     if message.from_ not in raft.tracker.progress:
         return
-    replication.heartbeat_answer(raft, message)
+    replication.handle_heartbeat_response(raft, message)
     if message.context:
-        raft.reads.answered(message.from_, message.context, raft.now)
+        raft.reads.record_ack(message.from_, message.context, raft.now)
         for read in raft.reads.confirmed(raft.tracker.membership):
-            _answer_read(raft, read.requester, read.context, read.index)
+            _respond_to_read(raft, read.requester, read.context, read.index)
 
 
 def _snapshot_status(raft: RaftState, message: Message) -> None:
@@ -206,13 +206,13 @@ def _begin_read(raft: RaftState, requester: int, context: bytes) -> None:
         membership, raft.now, raft.config.lease
     )
     if by_lease or raft.tracker.is_singleton(raft.id):
-        _answer_read(raft, requester, context, index)
+        _respond_to_read(raft, requester, context, index)
     elif raft.reads.add(index, requester, context):
         _broadcast_heartbeat(raft)
 
 
-def _answer_read(raft: RaftState, requester: int, context: bytes, index: int) -> None:
-    if requester in (NOBODY, raft.id):
+def _respond_to_read(raft: RaftState, requester: int, context: bytes, index: int) -> None:
+    if requester in (NO_NODE, raft.id):
         raft.read_states.append(ReadState(index, context))
     else:
         request = Entry(data=context)
@@ -227,7 +227,7 @@ def _transfer(raft: RaftState, message: Message) -> None:
     progress = raft.tracker.progress.get(transferee)
     if progress is None or progress.learner or transferee in (raft.id, raft.transferee):
         if transferee == raft.id:
-            raft.transferee = NOBODY  # transfer to itself: abort the pending transfer
+            raft.transferee = NO_NODE  # transfer to itself: abort the pending transfer
         return
     raft.election_elapsed = 0  # the attempt has one election timeout
     raft.transferee = transferee
@@ -243,7 +243,7 @@ def _send_timeout_now(raft: RaftState, to: int) -> None:
     raft.send(Message(MessageType.TIMEOUT_NOW, to=to))
 
 
-STEPS: dict[MessageType, Callable[[RaftState, Message], None]] = {
+MESSAGE_HANDLERS: dict[MessageType, Callable[[RaftState, Message], None]] = {
     MessageType.PROP: _propose,
     MessageType.READ_INDEX: _read_index,
     MessageType.APP_RESP: _append_response,

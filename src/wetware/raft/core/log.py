@@ -201,13 +201,13 @@ class Log:
         last = index + len(entries)
         if entries and (entries[0].index != index + 1 or entries[-1].index != last):
             raise ProtocolError(f"the entries after index {index} are not consecutive")
-        new = self._first_new(entries)
+        new = self._first_new_entry(entries)
         if new < len(entries):
             self.append(entries[new:])
         self.commit_to(min(commit, last))
         return True
 
-    def _first_new(self, entries: Sequence[Entry]) -> int:
+    def _first_new_entry(self, entries: Sequence[Entry]) -> int:
         """Return the position of the first entry that is missing from the log or has a different term."""
         last_index = self.last_index
         for position, entry in enumerate(entries):

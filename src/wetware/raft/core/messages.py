@@ -34,9 +34,9 @@ __all__ = [
     "EMPTY_CONF_STATE",
     "EMPTY_HARD_STATE",
     "ENTRY_OVERHEAD",
-    "FORWARDED",
+    "FORWARDED_TYPES",
     "LOCAL_TYPES",
-    "NOBODY",
+    "NO_NODE",
     "RESPONSE_TYPES",
     "TERMLESS_TYPES",
     "Change",
@@ -59,7 +59,7 @@ __all__ = [
     "payload_size",
 ]
 
-NOBODY = 0
+NO_NODE = 0
 APPEND_THREAD = 2**64 - 1
 """The address of the local thread that writes the log (only with `Config.async_storage_writes`)."""
 APPLY_THREAD = 2**64 - 2
@@ -144,14 +144,14 @@ class HardState(NamedTuple):
     """The state that must be persisted before any dependent message is sent (thesis figure 3.1)."""
 
     term: int = 0
-    vote: int = NOBODY
+    vote: int = NO_NODE
     commit: int = 0
 
 
 class SoftState(NamedTuple):
     """The volatile state, which is useful to callers but need not be persisted."""
 
-    lead: int = NOBODY
+    lead: int = NO_NODE
     role: Role = Role.FOLLOWER
 
 
@@ -229,7 +229,7 @@ LOCAL_TYPES = frozenset(
 )
 """The types that never cross the network."""
 
-FORWARDED = frozenset({MessageType.PROP, MessageType.READ_INDEX, MessageType.TRANSFER_LEADER})
+FORWARDED_TYPES = frozenset({MessageType.PROP, MessageType.READ_INDEX, MessageType.TRANSFER_LEADER})
 """The types that a follower forwards to its leader, keeping the original sender's id."""
 
 TERMLESS_TYPES = frozenset({MessageType.PROP, MessageType.READ_INDEX})
@@ -274,14 +274,14 @@ class Message:
     """
 
     type: MessageType
-    to: int = NOBODY
-    from_: int = NOBODY
+    to: int = NO_NODE
+    from_: int = NO_NODE
     term: int = 0
     log_term: int = 0
     index: int = 0
     entries: Sequence[Entry] = ()
     commit: int = 0
-    vote: int = NOBODY
+    vote: int = NO_NODE
     snapshot: Snapshot | None = None
     reject: bool = False
     reject_hint: int = 0

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping
 
-__all__ = ["EVERYTHING", "Vote", "joint_index", "joint_vote", "majority_index", "majority_vote"]
+__all__ = ["MAX_INDEX", "Vote", "joint_index", "joint_vote", "majority_index", "majority_vote"]
 
-EVERYTHING = 2**64 - 1
+MAX_INDEX = 2**64 - 1
 """The quorum index of an empty set of voters, which agrees to every index."""
 
 
@@ -40,7 +40,7 @@ def majority_index(voters: Collection[int], index_of: Callable[[int], int]) -> i
         index_of: gives the index that a voter has reached; zero where nothing is known of the voter.
     """
     if not voters:
-        return EVERYTHING
+        return MAX_INDEX
     reached = sorted([index_of(voter) for voter in voters])
     return reached[(len(reached) - 1) // 2]
 

@@ -26,7 +26,7 @@ from wetware.raft.core import candidate, election, follower, leader, replication
 from wetware.raft.core.confchange import Membership, apply
 from wetware.raft.core.config import ReadMode
 from wetware.raft.core.messages import (
-    NOBODY,
+    NO_NODE,
     ConfChange,
     ConfState,
     Message,
@@ -41,13 +41,13 @@ from wetware.raft.core.state import RaftState
 __all__ = ["Raft"]
 
 _VOTE_REQUESTS = frozenset({MessageType.VOTE, MessageType.PRE_VOTE})
-_FROM_LEADER = frozenset({MessageType.APP, MessageType.HEARTBEAT, MessageType.SNAP})
+_LEADER_MESSAGE_TYPES = frozenset({MessageType.APP, MessageType.HEARTBEAT, MessageType.SNAP})
 
-_STEPS = {
-    Role.FOLLOWER: follower.STEPS,
-    Role.PRE_CANDIDATE: candidate.STEPS,
-    Role.CANDIDATE: candidate.STEPS,
-    Role.LEADER: leader.STEPS,
+_HANDLERS_BY_ROLE = {
+    Role.FOLLOWER: follower.MESSAGE_HANDLERS,
+    Role.PRE_CANDIDATE: candidate.MESSAGE_HANDLERS,
+    Role.CANDIDATE: candidate.MESSAGE_HANDLERS,
+    Role.LEADER: leader.MESSAGE_HANDLERS,
 }
 
 
@@ -77,11 +77,11 @@ class Raft(RaftState):
                 return
             if not self._step_higher_term(message):
                 return
-        handler = _STEPS[self.role].get(kind)
+        handler = _HANDLERS_BY_ROLE[self.role].get(kind)
         if handler is not None:
             handler(self, message)
         elif kind in _VOTE_REQUESTS:
-            election.answer(self, message)
+            election.handle_vote_request(self, message)
         elif kind is MessageType.STORAGE_APPEND_RESP:
             self._stored(message)
         elif kind is MessageType.STORAGE_APPLY_RESP:
@@ -89,18 +89,22 @@ class Raft(RaftState):
                 self._applied(message.entries[-1].index, entries_size(message.entries))
                 self.uncommitted_size = max(self.uncommitted_size - payload_size(message.entries), 0)
         elif kind is MessageType.HUP and not (
-            self.config.read_mode is ReadMode.LEASE and self.hears_leader()
+            self.config.read_mode is ReadMode.LEASE and self.has_recent_leader_contact()
         ):
             election.campaign_if_eligible(self)
 
     def _step_higher_term(self, message: Message) -> bool:
         """Advance to the message's term if required. Return whether to process the message."""
         kind = message.type
-        if kind in _VOTE_REQUESTS and message.context != election.TRANSFER and self.hears_leader():
+        if (
+            kind in _VOTE_REQUESTS
+            and message.context != election.TRANSFER
+            and self.has_recent_leader_contact()
+        ):
             return False
         granted_pre_vote = kind is MessageType.PRE_VOTE_RESP and not message.reject
         if kind is not MessageType.PRE_VOTE and not granted_pre_vote:
-            self.become_follower(message.term, message.from_ if kind in _FROM_LEADER else NOBODY)
+            self.become_follower(message.term, message.from_ if kind in _LEADER_MESSAGE_TYPES else NO_NODE)
         return True
 
     def _step_lower_term(self, message: Message) -> None:
@@ -157,7 +161,7 @@ class Raft(RaftState):
         progress = self.tracker.progress.get(self.id)
         if progress is None or progress.learner:
             if self.config.step_down_on_removal:
-                self.become_follower(self.term, NOBODY)
+                self.become_follower(self.term, NO_NODE)
             return
         if replication.maybe_commit(self):
             # A smaller quorum may have committed more.
@@ -168,4 +172,4 @@ class Raft(RaftState):
                 if node_id != self.id:
                     replication.send_append(self, node_id, if_empty=False)
         if self.transferee not in membership.all_voters():
-            self.transferee = NOBODY
+            self.transferee = NO_NODE

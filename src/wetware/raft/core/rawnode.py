@@ -54,15 +54,15 @@ from wetware.raft.core.storage_messages import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
-    from wetware.raft.core.confchange import Misfit
+    from wetware.raft.core.confchange import ConfChangeProblem
     from wetware.raft.core.config import Config
     from wetware.raft.core.storage import Storage
     from wetware.raft.core.tracker.progress import ProgressStatus
 
-__all__ = ["Proposed", "RawNode", "Status"]
+__all__ = ["ProposalResult", "RawNode", "Status"]
 
 
-class Proposed(NamedTuple):
+class ProposalResult(NamedTuple):
     """The log position that a leader assigned to a proposal.
 
     The proposal is committed once an entry with this term is committed at `index`. A different term at that
@@ -166,9 +166,9 @@ class RawNode:
         return self._raft.paused_followers
 
     @property
-    def hears_leader(self) -> bool:
+    def has_recent_leader_contact(self) -> bool:
         """Whether this node heard a leader within the last `election_tick` ticks (with `check_quorum`)."""
-        return self._raft.hears_leader()
+        return self._raft.has_recent_leader_contact()
 
     def is_up_to_date(self, index: int, term: int) -> bool:
         """Whether a log that ends with this entry is at least as up to date as this node's own."""
@@ -211,8 +211,8 @@ class RawNode:
         """Process a message from a peer, or a response from one of this node's storage threads.
 
         The transport must have checked that `message.from_` is the peer it came from (except for the types in
-        `FORWARDED`, which carry the original sender). A peer that can claim to be this node, or one of its
-        threads, could forge acknowledgements.
+        `FORWARDED_TYPES`, which carry the original sender). A peer that can claim to be this node, or one of
+        its threads, could forge acknowledgements.
 
         Raises:
             PeerNotFoundError: a response came from a node that is not a member.
@@ -237,7 +237,7 @@ class RawNode:
         """Start an election now, without waiting for the timeout. No effect on a leader or a non-voter."""
         self._raft.step(Message(MessageType.HUP))
 
-    def propose(self, *payloads: bytes) -> Proposed | None:
+    def propose(self, *payloads: bytes) -> ProposalResult | None:
         """Propose one entry per payload, at consecutive indexes. Batching is much cheaper than single calls.
 
         Returns:
@@ -254,11 +254,11 @@ class RawNode:
             [tuple.__new__(Entry, (0, 0, EntryType.NORMAL, payload)) for payload in payloads]
         )
 
-    def propose_conf_change(self, change: ConfChange, *, v1: bool = False) -> Proposed | None:
+    def propose_conf_change(self, change: ConfChange, *, v1: bool = False) -> ProposalResult | None:
         """Propose a membership change. At most one can be in progress at a time.
 
         If another change is still unapplied, or this one is invalid for a joint membership, it is replaced by
-        an empty entry, because a forwarded proposal cannot be refused. Use `conf_change_misfit` to check
+        an empty entry, because a forwarded proposal cannot be refused. Use `conf_change_problem` to check
         first. Only the committed entry is authoritative.
 
         Args:
@@ -275,13 +275,13 @@ class RawNode:
         kind = EntryType.CONF_CHANGE if v1 else EntryType.CONF_CHANGE_V2
         return self._propose([Entry(type=kind, data=change.encode())])
 
-    def conf_change_misfit(self, change: ConfChange) -> Misfit | None:
+    def conf_change_problem(self, change: ConfChange) -> ConfChangeProblem | None:
         """Return why a leader in this node's state would reject `change`, or None if it would accept it."""
-        return self._raft.conf_change_misfit(change, self._raft.pending_conf_index)
+        return self._raft.conf_change_problem(change, self._raft.pending_conf_index)
 
-    def _propose(self, entries: list[Entry]) -> Proposed | None:
+    def _propose(self, entries: list[Entry]) -> ProposalResult | None:
         raft = self._raft
-        proposed = Proposed(raft.term, raft.log.last_index + 1)
+        proposed = ProposalResult(raft.term, raft.log.last_index + 1)
         raft.step(Message(MessageType.PROP, from_=raft.id, entries=entries))
         return proposed if raft.role is Role.LEADER else None
 

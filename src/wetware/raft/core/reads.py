@@ -136,7 +136,7 @@ class Reads:
         """Return the context for heartbeats sent at `tick`."""
         return _CONTEXT.pack(self.round, tick)
 
-    def answered(self, node_id: int, context: bytes, now: int) -> None:
+    def record_ack(self, node_id: int, context: bytes, now: int) -> None:
         """Record the context of a heartbeat response. A context that was never sent is ignored."""
         if len(context) != _CONTEXT.size:
             return

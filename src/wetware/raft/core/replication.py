@@ -42,9 +42,9 @@ __all__ = [
     "AppendResult",
     "announce_commit",
     "append",
-    "append_answer",
     "broadcast_append",
-    "heartbeat_answer",
+    "handle_append_response",
+    "handle_heartbeat_response",
     "maybe_commit",
     "pause_followers",
     "send_append",
@@ -152,7 +152,7 @@ class AppendResult(NamedTuple):
     committed: bool = False
 
 
-def append_answer(raft: RaftState, message: Message) -> AppendResult:
+def handle_append_response(raft: RaftState, message: Message) -> AppendResult:
     """Handle the answer to an append or a snapshot.
 
     Raises:
@@ -222,7 +222,7 @@ def _handle_rejection(raft: RaftState, message: Message, progress: Progress) -> 
         send_append(raft, message.from_)
 
 
-def heartbeat_answer(raft: RaftState, message: Message) -> None:
+def handle_heartbeat_response(raft: RaftState, message: Message) -> None:
     """Handle a heartbeat response: the follower is alive, so retry sending its missing entries."""
     progress = raft.tracker.progress[message.from_]
     progress.active = True

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from wetware.raft.core.confchange import Membership, Misfit, check
+from wetware.raft.core.confchange import ConfChangeProblem, Membership, check
 from wetware.raft.core.config import Config, ReadMode
 from wetware.raft.core.log import Log
 from wetware.raft.core.messages import (
     EMPTY_HARD_STATE,
-    NOBODY,
+    NO_NODE,
     TERMLESS_TYPES,
     ConfChange,
     HardState,
@@ -102,7 +102,7 @@ class RaftState:
         # A restarted node has forgotten its last leader, whose lease may still rely on this node not voting.
         restarted_under_lease = hard_state.term > 0 and config.read_mode is ReadMode.LEASE
         self._vote_after = config.election_tick if restarted_under_lease else 0
-        self.become_follower(self.term, NOBODY)
+        self.become_follower(self.term, NO_NODE)
 
     # --- what it is ---------------------------------------------------------------------------------------
 
@@ -119,13 +119,13 @@ class RaftState:
         progress = self.tracker.progress.get(self.id)
         return progress is not None and not progress.learner and self.log.unstable.snapshot is None
 
-    def hears_leader(self) -> bool:
+    def has_recent_leader_contact(self) -> bool:
         """Whether this node must refuse to vote because it has recently heard a leader (rule 3 of `raft`)."""
         config = self.config
         if not config.check_quorum:
             return False
         return (
-            self.lead != NOBODY and self.election_elapsed < config.election_tick
+            self.lead != NO_NODE and self.election_elapsed < config.election_tick
         ) or self.now < self._vote_after
 
     # --- terms and roles ----------------------------------------------------------------------------------
@@ -134,13 +134,13 @@ class RaftState:
         """Reset the role-specific state, in this term or a new one."""
         if self.term != term:
             self.term = term
-            self.vote = NOBODY
-        self.lead = NOBODY
+            self.vote = NO_NODE
+        self.lead = NO_NODE
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
         election_tick = self.config.election_tick
         self.election_timeout = election_tick + self._randbelow(election_tick)
-        self.transferee = NOBODY
+        self.transferee = NO_NODE
         self.paused_followers: frozenset[int] = frozenset()
         self.tracker.reset(self.id, self.log.last_index)
         self.pending_conf_index = 0
@@ -180,7 +180,7 @@ class RaftState:
 
     # --- membership ---------------------------------------------------------------------------------------
 
-    def conf_change_misfit(self, change: ConfChange, pending_index: int) -> Misfit | None:
+    def conf_change_problem(self, change: ConfChange, pending_index: int) -> ConfChangeProblem | None:
         """Return why a leader with this `pending_index` would reject `change`, or None if it is valid."""
         return check(self.tracker.membership, change, pending=pending_index > self.log.applied)
 

@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from types import TracebackType
 
-    from wetware.raft.log.segments import Place
+    from wetware.raft.log.segments import RecordLocation
     from wetware.raft.log.snapshots import SnapshotRef
 
 __all__ = ["DurableLog", "LogConfig"]
@@ -80,7 +80,7 @@ class LogConfig:
 
 
 @dataclass(slots=True)
-class Step:
+class WriteBatch:
     """The content of one `save`: `prepare` builds it, `flush` writes it, and `adopt` makes it visible.
 
     The fields are internal to the log. `places` and `ref` give the on-disk locations after the flush.
@@ -91,7 +91,7 @@ class Step:
     entries: Sequence[Entry] = ()
     snapshot: Snapshot | None = None
     restores: bool = False
-    places: Sequence[Place] = ()
+    places: Sequence[RecordLocation] = ()
     ref: SnapshotRef | None = None  # set before `flush` if the snapshot file was already written
     leftover: DiskError | None = None  # set if an obsolete file could not be removed
 
@@ -148,7 +148,7 @@ class DurableLog:
         if not self._closed:
             if self._hard_state != self._stored_hard_state:
                 with contextlib.suppress(DiskError, LogLockedError):  # losing the commit index is safe
-                    self.flush(Step(self._hard_state, [hard_state_record(self._hard_state)]))
+                    self.flush(WriteBatch(self._hard_state, [hard_state_record(self._hard_state)]))
             self._closed = True
             self._segments.close()
             self._lock.release()
@@ -211,7 +211,7 @@ class DurableLog:
         return found
 
     def _read(self, index: int) -> Entry:
-        record = self._segments.read(self._index.place(index), self._index.size(index))
+        record = self._segments.read(self._index.location(index), self._index.size(index))
         return Entry(record.term, record.index, _ENTRY_TYPES[record.type], record.payload)
 
     def snapshot(self) -> Snapshot:
@@ -277,7 +277,7 @@ class DurableLog:
         hard_state: HardState | None = None,
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
-    ) -> Step:
+    ) -> WriteBatch:
         """Validate a step without changing anything. This is the first of the three phases of `save`.
 
         The phases let a program that must not block run the second one in a thread::
@@ -315,7 +315,7 @@ class DurableLog:
         records += [Record(Kind.ENTRY, entry.type, entry.term, entry.index, entry.data) for entry in entries]
         if entries:
             self._check_size(records)
-        return Step(state, records, entries, snapshot, restores=snapshot is not None)
+        return WriteBatch(state, records, entries, snapshot, restores=snapshot is not None)
 
     def worth_writing(self, hard_state: HardState) -> bool:
         """Return whether a hard state must be written even if there are no entries (invariant 2)."""
@@ -325,7 +325,7 @@ class DurableLog:
         stored = self._stored_hard_state
         if state == stored:
             return []
-        if alone and state[:2] == stored[:2] and not self._index.holds_change(stored.commit, state.commit):
+        if alone and state[:2] == stored[:2] and not self._index.has_conf_change(stored.commit, state.commit):
             return []
         return [hard_state_record(state)]
 
@@ -343,7 +343,7 @@ class DurableLog:
                 allowed=allowed,
             )
 
-    def flush(self, step: Step) -> None:
+    def flush(self, step: WriteBatch) -> None:
         """Write a step to disk. This is the second phase of `save`, and raises the same errors."""
         self._check_open()
         try:
@@ -363,7 +363,7 @@ class DurableLog:
             step.places = self._segments.append(records, self._preamble)
         if step.ref is not None and self._snapshot is not None:
             try:  # done in this phase because it takes 0.1 s per GiB
-                snapshots.remove_others(self._fs, [self._snapshot.name], step.ref)
+                snapshots.remove_other_snapshots(self._fs, [self._snapshot.name], step.ref)
             except DiskError as error:
                 step.leftover = error
 
@@ -377,7 +377,7 @@ class DurableLog:
             records.append(snapshot_record(Kind.SNAPSHOT, self._snapshot))
         return records
 
-    def adopt(self, step: Step) -> None:
+    def adopt(self, step: WriteBatch) -> None:
         """Make a flushed step visible to the core. This is the third phase of `save`.
 
         Raises:
@@ -434,7 +434,7 @@ class DurableLog:
         self._check_newer(index)
         return self._new_snapshot(Snapshot(index, self.term(index), conf_state))
 
-    def prepare_snapshot(self, file: SnapshotFile) -> Step:
+    def prepare_snapshot(self, file: SnapshotFile) -> WriteBatch:
         """Return the step that makes a finished file the current snapshot. Continue as after `prepare`.
 
         Raises:
@@ -446,7 +446,7 @@ class DurableLog:
         # An applied entry is committed, even if the log has not been given that commit index yet.
         state = self._hard_state._replace(commit=max(self._hard_state.commit, index))
         records = self._hard_state_records(state, alone=False)
-        return Step(state, records, snapshot=file.snapshot, ref=file.ref)
+        return WriteBatch(state, records, snapshot=file.snapshot, ref=file.ref)
 
     def _check_newer(self, index: int) -> None:
         if index <= self.snapshot_index:
@@ -472,7 +472,7 @@ class DurableLog:
 
     def _drop_segments(self) -> None:
         index = self._index
-        needed = index.place(index.first).sequence if index.last >= index.first else self._segments.newest
+        needed = index.location(index.first).sequence if index.last >= index.first else self._segments.newest
         self._segments.drop_before(needed)
 
     def _check_open(self) -> None:

@@ -23,7 +23,7 @@ from wetware.raft.log.errors import LogLockedError
 
 try:
     import fcntl
-except ImportError:  # on WASI and Windows, `_Fence` replaces its locks
+except ImportError:  # on WASI and Windows, `_FencingLock` replaces its locks
     _FLOCK = False
     _FULL_SYNC: int | None = None
 else:
@@ -234,7 +234,7 @@ class OsFileSystem:
         file = OsFile(self.directory / LOCK_NAME, os.O_CREAT)
         if _flock(file, self.directory):
             return _Flock(file)
-        return _Fence(file, self.token(TOKEN_SIZE))
+        return _FencingLock(file, self.token(TOKEN_SIZE))
 
     def token(self, size: int) -> bytes:
         """See `FileSystem.token`."""
@@ -305,7 +305,7 @@ class _Flock:
         self._file.close()
 
 
-class _Fence:
+class _FencingLock:
     """A fallback without `flock`: the newest opener wins, and the previous one notices at its next append.
 
     A plain lock file would outlive a crash and need manual removal. Two writers can still overlap between the

@@ -10,7 +10,7 @@ from array import array
 from bisect import bisect_left, bisect_right
 
 from wetware.raft.core.messages import ENTRY_OVERHEAD, Entry, EntryType
-from wetware.raft.log.segments import Place
+from wetware.raft.log.segments import RecordLocation
 
 __all__ = ["EntryIndex"]
 
@@ -54,21 +54,28 @@ class EntryIndex:
         """Return the length of an entry's data in bytes."""
         return self._sizes[index - self.before - 1]
 
-    def place(self, index: int) -> Place:
+    def location(self, index: int) -> RecordLocation:
         """Return an entry's location on disk."""
         packed = self._places[index - self.before - 1]
-        return Place(packed >> _OFFSET_BITS, packed & ((1 << _OFFSET_BITS) - 1))
+        return RecordLocation(packed >> _OFFSET_BITS, packed & ((1 << _OFFSET_BITS) - 1))
 
     def cached(self, index: int) -> Entry | None:
         """Return an entry from the cache, or None if it is not cached."""
         return self._cache.get(index)
 
-    def holds_change(self, after: int, through: int) -> bool:
+    def has_conf_change(self, after: int, through: int) -> bool:
         """Return whether any entry in the range (`after`, `through`] is a membership change."""
         return bisect_right(self._changes, through) > bisect_right(self._changes, after)
 
     def append(
-        self, index: int, term: int, kind: int, size: int, place: Place, *, entry: Entry | None = None
+        self,
+        index: int,
+        term: int,
+        kind: int,
+        size: int,
+        place: RecordLocation,
+        *,
+        entry: Entry | None = None,
     ) -> None:
         """Add an entry, replacing those at its index and above. `index` is from `first` to `last + 1`."""
         if index <= self.last:

@@ -39,8 +39,8 @@ __all__ = [
     "HEADER_SIZE",
     "MARK_SIZE",
     "RECORD_SIZE",
+    "DurabilityMark",
     "Kind",
-    "Mark",
     "Record",
     "SegmentHeader",
     "StoredRecord",
@@ -199,7 +199,7 @@ class SegmentHeader(NamedTuple):
         return cls(log_id, sequence, salt, prev) if magic == _HEADER_MAGIC else None
 
 
-class Mark(NamedTuple):
+class DurabilityMark(NamedTuple):
     """A high-water mark: the log was durable up to this position when the mark was written.
 
     It is written after each sync, but not synced itself. It alternates between two slots, so that a torn
@@ -224,7 +224,7 @@ class Mark(NamedTuple):
         return body + _CRC.pack(crc32(body, crc32(log_id)))
 
     @classmethod
-    def decode(cls, data: bytes, log_id: bytes) -> Mark | None:
+    def decode(cls, data: bytes, log_id: bytes) -> DurabilityMark | None:
         """Parse a mark. Return None if it is invalid or belongs to another log."""
         if len(data) < MARK_SIZE:
             return None

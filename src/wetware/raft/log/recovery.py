@@ -21,7 +21,7 @@ from wetware.raft.log.errors import CorruptLogError
 from wetware.raft.log.records import (
     HEADER_SIZE,
     MARK_SIZE,
-    Mark,
+    DurabilityMark,
     SegmentHeader,
     StoredRecord,
     is_later_batch,
@@ -46,7 +46,7 @@ class Recovery:
 
     Attributes:
         log_id: the id that all files of this log share; set once the first batch has been read.
-        cut: the size of the unacknowledged tail that was dropped; set by `settle`.
+        cut: the size of the unacknowledged tail that was dropped; set by `repair_tail`.
     """
 
     def __init__(self, fs: FileSystem, sequences: Sequence[int]) -> None:
@@ -55,7 +55,7 @@ class Recovery:
         self._fs = fs
         self._sequences = sequences
         self._newest = sequences[-1]
-        self._mark: Mark | None = None
+        self._mark: DurabilityMark | None = None
         self._marks = 0
         self._salts: dict[int, int] = {}
         self._ends: dict[int, int] = {}
@@ -64,7 +64,7 @@ class Recovery:
         self._newest_data = b""
 
     def batches(self) -> Iterator[tuple[int, list[StoredRecord]]]:
-        """Yield each batch with its segment's number, oldest first. Consume them all before `settle`.
+        """Yield each batch with its segment's number, oldest first. Consume them all before `repair_tail`.
 
         Raises:
             CorruptLogError: acknowledged data is damaged or missing.
@@ -89,7 +89,7 @@ class Recovery:
             slots = [file.read_at(position, MARK_SIZE) for position in (0, MARK_SIZE)]
         finally:
             file.close()
-        marks = [Mark.decode(slot, self.log_id) for slot in slots]
+        marks = [DurabilityMark.decode(slot, self.log_id) for slot in slots]
         self._mark = max((mark for mark in marks if mark is not None), default=None)
         # the next mark overwrites the older one of the two
         self._marks = 1 if self._mark is not None and marks[0] == self._mark else 0
@@ -131,7 +131,7 @@ class Recovery:
         self._ends[sequence] = offset
         self._prev, self._batch = prev, batch
 
-    def settle(self, *, segment_size: int) -> Segments:
+    def repair_tail(self, *, segment_size: int) -> Segments:
         """Truncate a torn tail, make the rest durable, and return the segments for further appends.
 
         Raises:

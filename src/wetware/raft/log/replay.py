@@ -21,7 +21,7 @@ from wetware.raft.log.segments import (
     MARK_NAME,
     NEW_SUFFIX,
     SEGMENT_SUFFIX,
-    Place,
+    RecordLocation,
     Segments,
     disk_error,
     segment_name,
@@ -126,10 +126,10 @@ def _read(
     machine = _Replayer(cache_size)
     for sequence, batch in recovery.batches():
         for record in batch:
-            machine.take(sequence, record)
+            machine.apply_record(sequence, record)
     index, ref = machine.finish(numbers[-1]), machine.snapshot
     snapshot = None if ref is None else snapshots.load(fs, recovery.log_id, ref)
-    segments = recovery.settle(segment_size=segment_size)
+    segments = recovery.repair_tail(segment_size=segment_size)
     for name in names:
         unneeded = name.endswith(NEW_SUFFIX) or (
             name.endswith(SNAPSHOT_SUFFIX) and (ref is None or name != ref.name)
@@ -150,10 +150,10 @@ class _Replayer:
         self._cache_size = cache_size
         self._base_known = False  # whether the term before the first entry is known
 
-    def take(self, sequence: int, record: StoredRecord) -> None:
+    def apply_record(self, sequence: int, record: StoredRecord) -> None:
         match record.kind:
             case Kind.ENTRY:
-                self._take_entry(sequence, record)
+                self._apply_entry(sequence, record)
             case Kind.HARD_STATE:
                 self.hard_state = HardState(
                     record.term, int.from_bytes(record.payload, "little"), record.index
@@ -171,7 +171,7 @@ class _Replayer:
                     f"unknown record kind {record.kind}, possibly written by a newer version",
                 )
 
-    def _take_entry(self, sequence: int, record: StoredRecord) -> None:
+    def _apply_entry(self, sequence: int, record: StoredRecord) -> None:
         index = self.index
         if index is None or (not self._base_known and record.index <= index.before):
             # This is the first retained entry, or replaces it. Earlier ones were compacted away.
@@ -183,7 +183,7 @@ class _Replayer:
                 record.offset,
                 f"entry {record.index} does not follow entry {index.last}",
             )
-        place = Place(sequence, record.offset)
+        place = RecordLocation(sequence, record.offset)
         index.append(record.index, record.term, record.type, len(record.payload), place)
 
     def finish(self, sequence: int) -> EntryIndex:

@@ -26,7 +26,7 @@ from wetware.raft.log.errors import CorruptLogError, DiskError, DiskFullError
 from wetware.raft.log.records import (
     MARK_SIZE,
     RECORD_SIZE,
-    Mark,
+    DurabilityMark,
     Record,
     SegmentHeader,
     StoredRecord,
@@ -43,7 +43,7 @@ __all__ = [
     "MARK_NAME",
     "NEW_SUFFIX",
     "SEGMENT_SUFFIX",
-    "Place",
+    "RecordLocation",
     "Segments",
     "Tail",
     "disk_error",
@@ -58,7 +58,7 @@ _PREALLOCATE_BYTES = 1 << 20
 _MAX_BATCH_BYTES = 1 << 30
 
 
-class Place(NamedTuple):
+class RecordLocation(NamedTuple):
     """The location of a record: its segment's number and its offset."""
 
     sequence: int
@@ -155,7 +155,7 @@ class Segments:
         """The number of the newest segment."""
         return self._tail.newest
 
-    def read(self, place: Place, payload: int) -> StoredRecord:
+    def read(self, place: RecordLocation, payload: int) -> StoredRecord:
         """Read the record at `place`, whose payload has `payload` bytes.
 
         Raises:
@@ -195,7 +195,9 @@ class Segments:
                 f"the log accepts no more appends after an earlier failure: {self._failed}"
             )
 
-    def append(self, records: Sequence[Record], preamble: Callable[[], Sequence[Record]]) -> list[Place]:
+    def append(
+        self, records: Sequence[Record], preamble: Callable[[], Sequence[Record]]
+    ) -> list[RecordLocation]:
         """Make a batch durable, and return the place of each of its records.
 
         Args:
@@ -227,7 +229,7 @@ class Segments:
             self._failed = disk_error(f"appending to log file {segment_name(newest)!r}", error)
             raise self._failed from error
         self.acknowledge()
-        return [Place(newest, offset) for offset in offsets]
+        return [RecordLocation(newest, offset) for offset in offsets]
 
     def _write(self, records: Sequence[Record], sequence: int) -> list[int]:
         tail = self._tail
@@ -263,7 +265,7 @@ class Segments:
         """
         tail = self._tail
         newest = tail.newest
-        mark = Mark(newest, tail.ends[newest], tail.batch - 1, tail.prev)
+        mark = DurabilityMark(newest, tail.ends[newest], tail.batch - 1, tail.prev)
         try:
             tail.mark_file.write_at(tail.marks % 2 * MARK_SIZE, mark.encode(tail.log_id))
         except OSError as error:

@@ -32,7 +32,14 @@ if TYPE_CHECKING:
 
     from wetware.raft.log.files import File, FileSystem
 
-__all__ = ["SNAPSHOT_SUFFIX", "SnapshotFile", "SnapshotRef", "load", "next_sequence", "remove_others"]
+__all__ = [
+    "SNAPSHOT_SUFFIX",
+    "SnapshotFile",
+    "SnapshotRef",
+    "load",
+    "next_sequence",
+    "remove_other_snapshots",
+]
 
 SNAPSHOT_SUFFIX = ".snapshot"
 _HEADER = struct.Struct("<8s16sQQI")
@@ -202,7 +209,7 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
     return Snapshot(index, term, decode_conf_state(membership), data)
 
 
-def remove_others(fs: FileSystem, names: Sequence[str], keep: SnapshotRef | None) -> None:
+def remove_other_snapshots(fs: FileSystem, names: Sequence[str], keep: SnapshotRef | None) -> None:
     """Remove every snapshot file but one.
 
     Raises:

@@ -49,7 +49,7 @@ class Applier:
 
     def begin(self) -> None:
         """Apply the pending entries."""
-        applying = self._member.applying()
+        applying = self._member.apply_pending()
         try:
             waits = next(applying)
         except StopIteration:

@@ -142,7 +142,7 @@ class RaftNode(Node):
             del self._batches[sender]
             batches.answer()
 
-    def _answer_batches(self) -> None:
+    def _acknowledge_batches(self) -> None:
         batches, self._batches = self._batches, {}
         for one in batches.values():
             one.answer()
@@ -151,7 +151,7 @@ class RaftNode(Node):
         batches = self._batches.pop(peer, None)
         if batches is None:
             return None
-        if not batches.is_wanted:
+        if not batches.has_waiters:
             batches.answer()
             return None
         answer = batches.answer
@@ -162,18 +162,21 @@ class RaftNode(Node):
 
         return reply
 
-    def _turns(self) -> Callable[[Callable[[], None]], object]:
-        return self.runner.turns.soon
+    def _callback_scheduler(self) -> Callable[[Callable[[], None]], object]:
+        return self.runner.turns.call_soon
 
-    def _answers_leave(self) -> None:
+    def _flush_responses(self) -> None:
         self.runner.turns.flush()
 
     async def _find_port(self, node_id: int) -> CapabilityPort:
         return CapabilityPort(
-            await self.find(node_id), self.known, self.options, partial(self._answered, node_id)
+            await self.find(node_id),
+            self.known,
+            self.options,
+            partial(self._on_piggybacked_messages, node_id),
         )
 
-    def _answered(self, peer: int, batch: memoryview) -> None:
+    def _on_piggybacked_messages(self, peer: int, batch: memoryview) -> None:
         """Handle messages that a peer piggybacked on a response."""
         try:
             self.receive(batch, peer)

@@ -100,7 +100,7 @@ class RaftClient:
             return answer.outcome, bytes(answer.result)
 
         try:
-            outcome, result = await self._until_answered(ask, timeout)
+            outcome, result = await self._retry_on_members(ask, timeout)
         except TimeoutError:
             raise OutcomeUnknownError(
                 "the deadline passed before any member answered: whether the command takes effect is not "
@@ -129,7 +129,7 @@ class RaftClient:
             return answer.found, bytes(answer.value)
 
         try:
-            found, value = await self._until_answered(ask, timeout)
+            found, value = await self._retry_on_members(ask, timeout)
         except TimeoutError:
             raise ReadTimeoutError("the deadline passed before any member answered") from None
         return value if found else None
@@ -152,14 +152,14 @@ class RaftClient:
                     return int((await raft.open_session()).session)
 
                 try:
-                    self._session = ClientSession(await self._until_answered(ask, timeout))
+                    self._session = ClientSession(await self._retry_on_members(ask, timeout))
                 except TimeoutError:
                     raise ReadTimeoutError(
                         "the deadline passed before any member opened a session; nothing was done"
                     ) from None
             return self._session
 
-    async def _until_answered(self, ask: Callable[[Raft], Awaitable[T | None]], timeout: float | None) -> T:
+    async def _retry_on_members(self, ask: Callable[[Raft], Awaitable[T | None]], timeout: float | None) -> T:
         """Call `ask` on one member after another until it returns something other than None."""
         pause = _MIN_BACKOFF_SECONDS
         async with asyncio.timeout(self._timeout if timeout is None else timeout):

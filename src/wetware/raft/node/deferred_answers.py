@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from wetware.capnp.rpc.exceptions import call_error, for_peer
+from wetware.capnp.rpc.exceptions import call_error, encode_for_peer
 from wetware.capnp.runtime import outcome
 from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import WetwareError
@@ -70,7 +70,7 @@ class DeferredAnswer:
 
     def set_exception(self, error: WetwareError) -> None:
         """Answer the call with an error."""
-        self._context.finish(None, call_error(*for_peer(error)))
+        self._context.finish(None, call_error(*encode_for_peer(error)))
 
 
 class AnswerBatch:
@@ -92,7 +92,7 @@ class AnswerBatch:
         self._calls.append(context)
 
     @property
-    def is_wanted(self) -> bool:
+    def has_waiters(self) -> bool:
         """Whether the caller of the first call still waits, as far as is known."""
         return not self._calls[0].done
 

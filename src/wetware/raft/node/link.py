@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from wetware.raft.node.core.outbound import Outbound
     from wetware.raft.node.options import Options
-    from wetware.raft.node.ports import PeerPort, Sending
+    from wetware.raft.node.ports import InFlightSend, PeerPort
 
 __all__ = ["Link"]
 
@@ -70,7 +70,7 @@ class Link:
         self._found = asyncio.Lock()
         self._port: PeerPort | None = None
         self._watch: asyncio.Task[None] | None = None
-        self._calls: deque[Sending] = deque()
+        self._calls: deque[InFlightSend] = deque()
         self._pause = _MIN_BACKOFF_SECONDS
         self._since = 0.0  # the time at which the port was found
         self._busy = False
@@ -81,10 +81,10 @@ class Link:
         outbox = self._outbound.outboxes.get(self.peer)
         if outbox and (reply := self._reply(self.peer)) is not None:
             reply(encode_batch(outbox.take(self._options.max_batch_bytes)))
-        if self._port is None or self._busy or not self._post(self._port):
+        if self._port is None or self._busy or not self._send_queued(self._port):
             self._waiting.set()
 
-    def _post(self, port: PeerPort) -> bool:
+    def _send_queued(self, port: PeerPort) -> bool:
         """Send while the window allows. Return False if the task must take over."""
         outbox, calls, options = self._outbound.outboxes.get(self.peer), self._calls, self._options
         while calls and calls[0].done:
@@ -123,10 +123,10 @@ class Link:
                 self._calls.clear()
                 if self._watch is not None:
                     self._watch.cancel()
-                self._watch = asyncio.create_task(self._watching(self._port))
+                self._watch = asyncio.create_task(self._watch_port(self._port))
             return self._port
 
-    async def _watching(self, port: PeerPort) -> None:
+    async def _watch_port(self, port: PeerPort) -> None:
         """Wait until the port closes, then reconnect or report the peer as disconnected."""
         try:
             await port.gone()
@@ -193,7 +193,7 @@ class Link:
                     raise BrokenError(f"member {self.peer} does not answer") from None
                 continue
             port = await self.port()  # connect even without messages, since the port reports the peer's loss
-            if not self._outbound.outboxes.get(self.peer) or self._post(port):
+            if not self._outbound.outboxes.get(self.peer) or self._send_queued(port):
                 return
 
     async def _failed(self, error: WetwareError) -> None:

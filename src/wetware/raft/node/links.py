@@ -84,7 +84,7 @@ class Links:
             for message in mail.take_snapshots():
                 self._spawn(partial(self._send_snapshot, message))
         if mail.posted:
-            for peer in mail.take_posted():
+            for peer in mail.take_peers_with_messages():
                 self.link(peer).wake()
 
     def forget_nonmembers(self) -> None:

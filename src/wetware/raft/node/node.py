@@ -20,13 +20,13 @@ import contextlib
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import BrokenError, ClosedError, LocalError, WetwareError
-from wetware.raft.core import NOBODY
+from wetware.raft.core import NO_NODE
 from wetware.raft.core.errors import DroppedError
 from wetware.raft.node.core.membership import Goal
 from wetware.raft.node.core.membership_changes import LOST_LEADERSHIP
 from wetware.raft.node.errors import MembershipTimeoutError, RefusedByMachineError
 from wetware.raft.node.machine import Item
-from wetware.raft.node.receiving import Receiving
+from wetware.raft.node.receiving import ReceivingRuntime
 from wetware.raft.sessions import Verdict
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ def result_of(answer: Answer) -> bytes:
     return answer.result
 
 
-class Node(Receiving):
+class Node(ReceivingRuntime):
     """A Raft member that reaches its peers through ports. See `Running` for the arguments."""
 
     async def put(self, key: bytes, value: bytes, *, timeout: float | None = None) -> bytes:
@@ -176,13 +176,13 @@ class Node(Receiving):
                 )
             self._check_running()
             leader = self.member.core.lead
-            if self.member.leads():
+            if self.member.is_leader():
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(left + self.options.election_seconds):
                         if await self.change_here(node_id, goal, timeout=left):
                             return
-            elif leader == NOBODY:
-                await self._leader_change(left)
+            elif leader == NO_NODE:
+                await self._wait_for_leader_change(left)
             else:
                 try:
                     async with asyncio.timeout(left):
@@ -194,21 +194,21 @@ class Node(Receiving):
                 except (BrokenError, ClosedError) as error:
                     if isinstance(error, MembershipTimeoutError):
                         raise
-                await self._leader_change(min(left, self.options.tick))
+                await self._wait_for_leader_change(min(left, self.options.tick))
 
     async def change_here(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
         """Perform `change` if this member is the leader. Return False if it is not, or steps down."""
-        if not self.member.leads():
+        if not self.member.is_leader():
             return False
         if goal is Goal.GONE and node_id == self.id:
             with contextlib.suppress(WetwareError):
-                await self._hand_over(self.member.best_successor())
-            if not self.member.leads():
+                await self._transfer_leadership(self.member.best_successor())
+            if not self.member.is_leader():
                 return False
         result = await self._request(lambda token, at: self.member.change(token, node_id, goal, at), timeout)
         return result is not LOST_LEADERSHIP
 
-    async def transfer(self, to: int = NOBODY, *, timeout: float | None = None) -> int:
+    async def transfer(self, to: int = NO_NODE, *, timeout: float | None = None) -> int:
         """Transfer leadership to a voter.
 
         Args:
@@ -223,11 +223,11 @@ class Node(Receiving):
         """
         self._check_running()
         member = self.member
-        target = to or (member.best_successor() if member.leads() else self.id)
-        if target == NOBODY:
+        target = to or (member.best_successor() if member.is_leader() else self.id)
+        if target == NO_NODE:
             raise LocalError("cannot transfer leadership: there is no other voter")
         deadline = self._deadline(timeout)
-        if not member.leads():
+        if not member.is_leader():
             # otherwise a deposed leader could be mistaken for the current one
             await self.barrier(timeout=timeout)
         while member.core.lead != target:
@@ -237,17 +237,17 @@ class Node(Receiving):
                 raise BrokenError(
                     f"member {target} has not become the leader; check that it is a reachable voter"
                 )
-            if member.core.lead != NOBODY:
+            if member.core.lead != NO_NODE:
                 with contextlib.suppress(DroppedError):
                     self._run_peer_work(lambda: member.core.transfer_leader(target))
-            await self._leader_change(min(left, self.options.election_seconds))
+            await self._wait_for_leader_change(min(left, self.options.election_seconds))
         return target
 
     async def _before_stop(self) -> None:
-        await self._hand_over(self.member.best_successor())
+        await self._transfer_leadership(self.member.best_successor())
 
-    async def _hand_over(self, to: int) -> None:
-        if self.member.leads() and to != NOBODY:
+    async def _transfer_leadership(self, to: int) -> None:
+        if self.member.is_leader() and to != NO_NODE:
             await self.transfer(to, timeout=2 * self.options.election_seconds)
 
     async def leader(self, *, timeout: float | None = None) -> int:
@@ -258,11 +258,11 @@ class Node(Receiving):
         """
         self._check_running()
         deadline = self._deadline(timeout)
-        while (lead := self.member.core.lead) == NOBODY:
+        while (lead := self.member.core.lead) == NO_NODE:
             left = deadline - self._loop.time()
             if left <= 0:
                 raise BrokenError(
                     "no leader was elected in time: check that a majority of the voters is running"
                 )
-            await self._leader_change(left)
+            await self._wait_for_leader_change(left)
         return lead

@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.capnp.client import at_once
+from wetware.capnp.client import unbatched
 from wetware.capnp.pending import PendingCall, when_done
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import BrokenError
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Generator
 
     from wetware.raft.node.options import Options
-    from wetware.raft.node.ports import Sending
+    from wetware.raft.node.ports import InFlightSend
     from wetware.schema.raft_capnp import Raft
 
 __all__ = ["GOALS", "CapabilityPort"]
@@ -34,7 +34,7 @@ GOALS: Final = {Goal.VOTER: WireGoal.VOTER, Goal.LEARNER: WireGoal.LEARNER, Goal
 
 
 class _InFlightBatch:
-    """A batch in flight to a member; see `Sending`.
+    """A batch in flight to a member; see `InFlightSend`.
 
     Args:
         call: the call.
@@ -78,12 +78,12 @@ class CapabilityPort:
         answered: Callable[[memoryview], None],
     ) -> None:
         self._raft = raft
-        self._now = at_once(raft)
+        self._now = unbatched(raft)
         self._known = known
         self._options = options
         self._answered = answered
 
-    def send(self, batch: bytes) -> Sending:
+    def send(self, batch: bytes) -> InFlightSend:
         """See `PeerPort.send`."""
         return _InFlightBatch(self._now.send(msg=batch, takes_answer=True), self._answered)
 

@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from wetware.errors import WetwareError
     from wetware.raft.node.core.membership import Goal
 
-__all__ = ["Connect", "PeerPort", "Sending", "Token"]
+__all__ = ["Connect", "InFlightSend", "PeerPort", "Token"]
 
 
-class Sending(Protocol):
+class InFlightSend(Protocol):
     """A batch in flight. Awaiting it returns once it is acknowledged, or raises."""
 
     @property
@@ -55,7 +55,7 @@ class PeerPort(Protocol):
     the data that was sent.
     """
 
-    def send(self, batch: bytes) -> Sending:
+    def send(self, batch: bytes) -> InFlightSend:
         """Send a batch of messages (`codec`). Batches arrive in order, or not at all.
 
         The batch should be flushed before this returns, because a disk write may block the loop next.

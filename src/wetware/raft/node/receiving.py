@@ -3,32 +3,32 @@
 Invariants:
 
 1. An error in the data of a peer is reported to the peer. An error of this member is not: it ends the member,
-   and is reported to the operator (`Running.failure`).
+   and is reported to the operator (`MemberRuntime.failure`).
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.raft.core import FORWARDED, NOBODY
+from wetware.raft.core import FORWARDED_TYPES, NO_NODE
 from wetware.raft.core.errors import DroppedError, LostEntriesError, ProtocolError
 from wetware.raft.node.core.codec import decode_batch, decode_snapshot_head
 from wetware.raft.node.core.transfer import IncomingTransfers
 from wetware.raft.node.errors import NodeFailedError
-from wetware.raft.node.running import Running
+from wetware.raft.node.running import MemberRuntime
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.raft.node.core.transfer import Assembly
+    from wetware.raft.node.core.transfer import SnapshotAssembler
 
-__all__ = ["Receiving"]
+__all__ = ["ReceivingRuntime"]
 
 _MAX_TRANSFERS: Final = 4
 
 
-class Receiving(Running):
-    """A running member that handles its peers' calls. See `Running` for the arguments."""
+class ReceivingRuntime(MemberRuntime):
+    """A running member that handles its peers' calls. See `MemberRuntime` for the arguments."""
 
     def __init__(self, *arguments: Any, **settings: Any) -> None:
         super().__init__(*arguments, **settings)
@@ -55,12 +55,12 @@ class Receiving(Running):
         """
         self._check_running()
         if self._paused:
-            return NOBODY
+            return NO_NODE
         messages = decode_batch(batch, self.id, sender)
         self._run_peer_work(lambda: self.member.receive(messages))
-        return messages[0].from_ if messages and messages[0].type not in FORWARDED else NOBODY
+        return messages[0].from_ if messages and messages[0].type not in FORWARDED_TYPES else NO_NODE
 
-    def receive_snapshot(self, head: bytes | memoryview, sender: int | None = None) -> Assembly:
+    def receive_snapshot(self, head: bytes | memoryview, sender: int | None = None) -> SnapshotAssembler:
         """Start receiving a snapshot. The caller writes the data to the returned object.
 
         Raises:
@@ -71,7 +71,7 @@ class Receiving(Running):
         self._check_running()
         return self._incoming.begin(decode_snapshot_head(head, self.id, sender))
 
-    def snapshot_received(self, assembly: Assembly) -> None:
+    def snapshot_received(self, assembly: SnapshotAssembler) -> None:
         """Hand a complete snapshot to the member.
 
         Raises:

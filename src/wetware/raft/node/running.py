@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from wetware.raft.node.ports import PeerPort, Token
     from wetware.raft.node.store import Store
 
-__all__ = ["Running"]
+__all__ = ["MemberRuntime"]
 
 log: Final = logging.getLogger("wetware.raft")
 
@@ -54,7 +54,7 @@ _STEPS_PER_TURN: Final = 4
 _TICKS_BETWEEN_CLEANUPS: Final = 20
 
 
-class Running:
+class MemberRuntime:
     """A running member. `node` adds the request methods.
 
     Args:
@@ -93,7 +93,7 @@ class Running:
         if founders and not self._store.last_index():
             if node_id not in founders:
                 raise LocalError(f"member {node_id} is not a founder; start it without founders, then add it")
-            self._found(founders)
+            self._bootstrap_cluster(founders)
         self.member = Member(
             node_id,
             self._store,
@@ -101,7 +101,7 @@ class Running:
             self.options,
             randbelow=random.SystemRandom().randrange,
             randbytes=os.urandom,
-            report=_report,
+            report=_log_failure,
         )
         self._links = Links(
             self.member,
@@ -124,7 +124,7 @@ class Running:
         self._main: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def _found(self, founders: Sequence[int]) -> None:
+    def _bootstrap_cluster(self, founders: Sequence[int]) -> None:
         step = self._store.prepare(snapshot=Snapshot.founding(founders))
         self._store.flush(step)
         self._store.adopt(step)
@@ -186,9 +186,12 @@ class Running:
 
     async def _run(self, started: asyncio.Event) -> None:
         self._loop = asyncio.get_running_loop()
-        self._soon = self._turns()
+        self._soon = self._callback_scheduler()
         self._writer = Writer(
-            self._loop, self._written, f"raft-log-{self.id}", in_memory=isinstance(self._store, MemoryLog)
+            self._loop,
+            self._on_write_done,
+            f"raft-log-{self.id}",
+            in_memory=isinstance(self._store, MemoryLog),
         )
         try:
             async with asyncio.TaskGroup() as group:
@@ -197,7 +200,7 @@ class Running:
                 started.set()
                 if self.member.conf_state.voters == (self.id,):
                     self.member.core.campaign()  # the only voter need not wait for an election timeout
-                self._stir()
+                self._advance_now()
                 await self._stop.wait()
                 self._end()
                 for task in list(self._tasks):
@@ -207,7 +210,7 @@ class Running:
             self._group = None
             # Join the writer thread first: closing the log under a running write would corrupt its state.
             self._writer.close()
-            self.member.log.settle()
+            self.member.log.prepare_shutdown()
             self._store.close()
             self._stopped.set()
             started.set()
@@ -216,7 +219,7 @@ class Running:
         if not self._ended:
             self._ended = True
             self.member.stop()
-            self._answer_batches()
+            self._acknowledge_batches()
             self._deliver_outcomes()
             self._wake_leader_waiters()
 
@@ -234,7 +237,7 @@ class Running:
         self.failure = NodeFailedError(f"member {self.id} has failed: {error}; fix that and restart it")
         self.failure.__cause__ = error
         self.member.fail()
-        self._answer_batches()
+        self._acknowledge_batches()
         self._deliver_outcomes()
         self._wake_leader_waiters()
         self._stop.set()
@@ -253,21 +256,21 @@ class Running:
         self._stirred = True
         self._schedule_turn()
 
-    def _turns(self) -> Callable[[Callable[[], None]], object]:
+    def _callback_scheduler(self) -> Callable[[Callable[[], None]], object]:
         """Return the function that schedules a callback."""
         return self._loop.call_soon
 
     def _schedule_turn(self) -> None:
         if not self._scheduled and self._group is not None:
             self._scheduled = True
-            self._soon(self._turn)
+            self._soon(self._run_iteration)
 
-    def _stir(self) -> None:
+    def _advance_now(self) -> None:
         """Advance the member immediately."""
         self._stirred = True
-        self._turn()
+        self._run_iteration()
 
-    def _turn(self) -> None:
+    def _run_iteration(self) -> None:
         self._scheduled = False
         if self._ended:
             return
@@ -295,7 +298,7 @@ class Running:
             if self._stirred:
                 self._stirred = False
                 member.advance(self._loop.time())
-                self._set_alarm()
+                self._set_timer()
                 self._links.send()
             if self._drive_writes():
                 self._links.send()  # acknowledgements
@@ -321,9 +324,9 @@ class Running:
                 token.set_exception(result)
             else:
                 token.set_result(result)
-        self._answers_leave()
+        self._flush_responses()
 
-    def _answers_leave(self) -> None:
+    def _flush_responses(self) -> None:
         """Hook that is called after callers were answered, to flush the responses."""
 
     async def _tick_loop(self) -> None:
@@ -344,8 +347,8 @@ class Running:
             elif not every_tick:
                 ticks = min(ticks, 1)
             self.member.tick(now, ticks)
-            self._answer_batches()
-            self._stir()
+            self._acknowledge_batches()
+            self._advance_now()
             count += 1
             if not count % _TICKS_BETWEEN_CLEANUPS:
                 self._links.forget_nonmembers()
@@ -361,7 +364,7 @@ class Running:
                 return True  # let the loop run between two chunks of a snapshot
         return again
 
-    def _written(self, job: WriteJob, error: Exception | None) -> None:
+    def _on_write_done(self, job: WriteJob, error: Exception | None) -> None:
         if self._ended:
             return
         if error is not None:
@@ -372,28 +375,28 @@ class Running:
         except Exception as failure:  # noqa: BLE001 - invariant 3
             self._fail(failure)
         else:
-            self._stir()
+            self._advance_now()
 
     # --- peers
 
-    def _set_alarm(self) -> None:
-        """Set the timer for `Member.due`, since no event will wake the member then."""
-        due, alarm = self.member.due, self._alarm
+    def _set_timer(self) -> None:
+        """Set the timer for `Member.next_deadline`, since no event will wake the member then."""
+        due, alarm = self.member.next_deadline, self._alarm
         if due is None or (alarm is not None and alarm.when() <= due):
             return  # an early alarm is harmless
         if alarm is not None:
             alarm.cancel()
-        self._alarm = self._loop.call_at(due, self._on_alarm)
+        self._alarm = self._loop.call_at(due, self._on_timer)
 
-    def _on_alarm(self) -> None:
+    def _on_timer(self) -> None:
         self._alarm = None
-        self._stir()
+        self._advance_now()
 
     def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
         """Return a function that piggybacks a batch on the response to a peer's pending call, or None."""
         return None
 
-    def _answer_batches(self) -> None:
+    def _acknowledge_batches(self) -> None:
         """Answer all pending batches from peers together, to save responses. Subclasses override this."""
 
     def _disconnected(self, peer: int) -> None:
@@ -429,7 +432,7 @@ class Running:
         self.request(ask, token, timeout)
         return await token
 
-    async def _leader_change(self, timeout: float) -> None:
+    async def _wait_for_leader_change(self, timeout: float) -> None:
         """Wait until the leader or the term changes, or the timeout expires."""
         waiter: asyncio.Future[None] = self._loop.create_future()
         self._leader_waiters.add(waiter)
@@ -447,5 +450,5 @@ class Running:
                 waiter.set_result(None)
 
 
-def _report(what: str, error: BaseException | None) -> None:
+def _log_failure(what: str, error: BaseException | None) -> None:
     log.warning("%s", what, exc_info=error)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.capnp.hooks import LATER
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError, WetwareError
-from wetware.raft.core import NOBODY, Role
+from wetware.raft.core import NO_NODE, Role
 from wetware.raft.node.deferred_answers import DeferredAnswer
 from wetware.raft.node.errors import SessionExpiredError
 from wetware.raft.node.node import result_of
@@ -25,12 +25,12 @@ from wetware.schema.raft_capnp import Role as WireRole
 
 if TYPE_CHECKING:
     from wetware.raft.node.capability import RaftNode
-    from wetware.raft.node.core.transfer import Assembly
+    from wetware.raft.node.core.transfer import SnapshotAssembler
     from wetware.raft.sessions import Answer
 
 __all__ = ["ClientServer", "PeerServer"]
 
-_OUR_GOALS: Final = {wire: goal for goal, wire in GOALS.items()}
+_GOALS_FROM_WIRE: Final = {wire: goal for goal, wire in GOALS.items()}
 _ROLES: Final = {
     Role.FOLLOWER: WireRole.FOLLOWER,
     Role.CANDIDATE: WireRole.CANDIDATE,
@@ -60,7 +60,7 @@ async def id_of(raft: Raft) -> int:
 class _SinkServer(SnapshotSink_Server):
     """Receives the chunks of one snapshot."""
 
-    def __init__(self, node: RaftNode, assembly: Assembly) -> None:
+    def __init__(self, node: RaftNode, assembly: SnapshotAssembler) -> None:
         self._node = node
         self._assembly = assembly
 
@@ -219,7 +219,7 @@ class PeerServer(ClientServer):
 
     async def send(self, *, msg: Any, takes_answer: bool, context: Any) -> Any:
         sender = self._node.receive(msg, self._peer)
-        self._node.taken(sender if takes_answer else NOBODY, context)
+        self._node.taken(sender if takes_answer else NO_NODE, context)
         return LATER
 
     async def members(self, *, context: Any) -> Any:
@@ -236,7 +236,7 @@ class PeerServer(ClientServer):
     async def change(self, *, id: int, node: Any, goal: Any, timeout_ms: int, context: Any) -> Any:
         if node:
             self._node.learn(id, node)
-        wanted = _OUR_GOALS.get(goal)
+        wanted = _GOALS_FROM_WIRE.get(goal)
         if wanted is None:
             raise LocalError("the membership change names an unknown role")
         return {"led": await self._node.change_here(id, wanted, timeout=timeout_ms / 1000)}

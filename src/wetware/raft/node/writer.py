@@ -4,8 +4,8 @@ Invariants:
 
 1. There is one write at a time. `core.write_latency` decides where it runs.
 2. An in-memory store is always written inline, as is any store on a platform without threads.
-3. A write that takes longer than `SLOW` seconds is logged, even before it finishes, but at most once per
-   `WARNING_INTERVAL_SECONDS`.
+3. A write that takes longer than `SLOW_WRITE_SECONDS` is logged, even before it finishes, but at most once
+   per `WARNING_INTERVAL_SECONDS`.
 
 Tests: `tests/raft/test_node_writer.py`.
 """
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Writer"]
 
-_THREADS: Final = sys.platform not in {"wasi", "emscripten"}
-SLOW: Final = 1.0
+_HAS_THREADS: Final = sys.platform not in {"wasi", "emscripten"}
+SLOW_WRITE_SECONDS: Final = 1.0
 """A small write counts as slow after this many seconds.
 
 A large write gets one extra second for every `_MIN_BYTES_PER_SECOND` bytes.
@@ -69,10 +69,10 @@ class Writer:
         self.busy = False
         self._slow_write_timer: asyncio.TimerHandle | None = None
         self._last_warning = -math.inf
-        if _THREADS and not in_memory:
+        if _HAS_THREADS and not in_memory:
             from wetware.raft.node.log_thread import LogThread  # there are no threads in guests
 
-            self._thread = LogThread(loop, self._thread_has_written, name)
+            self._thread = LogThread(loop, self._on_thread_write_done, name)
 
     def write(self, job: WriteJob) -> bool:
         """Perform a write inline and return True, or hand it to the thread and return False.
@@ -83,17 +83,17 @@ class Writer:
         if self._thread is None:
             job.run()
             return True
-        if self._latency.here(job.size):
+        if self._latency.can_write_inline(job.size):
             began = time.perf_counter()
             job.run()
             seconds = time.perf_counter() - began
-            self._latency.took(seconds)
-            if seconds > SLOW:
-                self._warn_slow(SLOW)
+            self._latency.record_duration(seconds)
+            if seconds > SLOW_WRITE_SECONDS:
+                self._warn_slow(SLOW_WRITE_SECONDS)
             return True
         self.busy = True
         if job.size < math.inf:
-            seconds = SLOW + job.size // _MIN_BYTES_PER_SECOND
+            seconds = SLOW_WRITE_SECONDS + job.size // _MIN_BYTES_PER_SECOND
             self._slow_write_timer = self._loop.call_later(seconds, self._warn_slow, seconds)
         self._thread.submit(job)
         return False
@@ -107,8 +107,8 @@ class Writer:
                 seconds,
             )
 
-    def _thread_has_written(self, job: WriteJob, seconds: float, error: Exception | None) -> None:
-        self._latency.took(seconds)
+    def _on_thread_write_done(self, job: WriteJob, seconds: float, error: Exception | None) -> None:
+        self._latency.record_duration(seconds)
         if self._slow_write_timer is not None:
             self._slow_write_timer.cancel()
         self.busy = False

@@ -47,7 +47,7 @@ class Request:
     session: tuple[int, int, int] | None = None
     opens: bool = False
 
-    def ask(self, member: Member, token: Callable[[Any], None], deadline: float) -> None:
+    def submit(self, member: Member, token: Callable[[Any], None], deadline: float) -> None:
         """Submit the request to a member.
 
         Raises:
@@ -145,7 +145,7 @@ class Client:
         else:
             self._record(None, None)
 
-    def hear(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
+    def on_response(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
         """Handle a response."""
         if request.attempt != self._attempt or self._operation_input is None:
             return

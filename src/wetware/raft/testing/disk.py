@@ -168,14 +168,14 @@ class SimulatedDisk:
         """Kill the process that has files open (rule 2), and cancel any injected faults."""
         self.life += 1
         self.locked = False
-        self.mend()
+        self.clear_faults()
 
-    def mend(self) -> None:
+    def clear_faults(self) -> None:
         """Cancel the faults set by `fail` and `watch`."""
         self.watch = None
         self._faults.clear()
 
-    def flip(self, name: str, bit: int) -> None:
+    def flip_bit(self, name: str, bit: int) -> None:
         """Flip one bit of a file, both on disk and in the cache."""
         inode = self._names[name]
         for data in (inode.current, inode.durable):

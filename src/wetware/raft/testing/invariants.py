@@ -58,7 +58,7 @@ class Invariants:
         """The number of terms in which there was a leader."""
         return len(self._leaders)
 
-    def leads(self, node_id: int, term: int, log: Callable[[int], int | None]) -> None:
+    def check_leader(self, node_id: int, term: int, log: Callable[[int], int | None]) -> None:
         """Check a node that is the leader of a term.
 
         Args:
@@ -84,7 +84,7 @@ class Invariants:
                     f" {index}, where an entry of term {entry.term} was committed in term {seen}"
                 )
 
-    def stores(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
+    def check_stored(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
         """Check entries that a node stores after an entry whose term is `before`."""
         for entry in entries:
             known = self._entries.setdefault((entry.index, entry.term), (before, entry))
@@ -95,7 +95,7 @@ class Invariants:
                 )
             before = entry.term
 
-    def commits(self, entries: Iterable[Entry], term: int) -> None:
+    def check_committed(self, entries: Iterable[Entry], term: int) -> None:
         """Check the committed entries that a node hands out in a term."""
         for entry in entries:
             known = self._committed.get(entry.index)
@@ -109,26 +109,26 @@ class Invariants:
             elif term < known[1]:
                 self._committed[entry.index] = (entry, term)
 
-    def counts_as_committed(
+    def check_commit_quorum(
         self, index: int, term: int, membership: ConfState, logs: Mapping[int, StoredLog | None]
     ) -> None:
         """Check that a leader's new commit index is durable on a quorum."""
         for half in (membership.voters, membership.voters_outgoing):
-            holders = [voter for voter in half if _holds(logs.get(voter), index, term)]
+            holders = [voter for voter in half if _contains_entry(logs.get(voter), index, term)]
             if half and len(holders) <= len(half) // 2:
                 raise ViolationError(
                     f"quorum durability: index {index} counts as committed in term {term}, and of the voters"
                     f" {half} only {holders} have it on disk"
                 )
 
-    def is_at(self, node_id: int, index: int, state: bytes) -> None:
+    def check_state_at(self, node_id: int, index: int, state: bytes) -> None:
         """Check a node's state after it has applied an index."""
         if self._states.setdefault(index, state) != state:
             raise ViolationError(
                 f"state-machine safety: node {node_id} differs from other nodes at index {index}"
             )
 
-    def changes(self, node_id: int, index: int, before: ConfState, after: ConfState) -> bool:
+    def check_conf_change(self, node_id: int, index: int, before: ConfState, after: ConfState) -> bool:
         """Check a membership change that a node applies. Return True if it is the first node to do so."""
         known = self._memberships.get(index)
         if known is None:
@@ -145,11 +145,11 @@ class Invariants:
         """The newest membership that any node has applied."""
         return self._memberships[max(self._memberships)] if self._memberships else None
 
-    def sends(self, message: Message, stored: HardState, last_index: int) -> None:
+    def check_sent(self, message: Message, stored: HardState, last_index: int) -> None:
         """Check an outgoing message against the hard state and the last index on the sender's disk.
 
         An acknowledgement from a lower term may name entries that a later leader has since replaced. That is
-        harmless, since no majority had what that leader lacks; `counts_as_committed` would detect it
+        harmless, since no majority had what that leader lacks; `check_commit_quorum` would detect it
         otherwise.
         """
         kind = message.type
@@ -167,7 +167,7 @@ class Invariants:
             )
 
 
-def _holds(log: StoredLog | None, index: int, term: int) -> bool:
+def _contains_entry(log: StoredLog | None, index: int, term: int) -> bool:
     if log is None or log.last_index() < index:
         return False
     return log.first_index() - 1 > index or log.term(index) == term

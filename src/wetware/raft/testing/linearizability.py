@@ -233,9 +233,9 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
                 seen.append(used)
                 order.append((chosen, state))
                 (taken, state), unanswered = place, used
-                _take(after, before, 2 * chosen)
+                _unlink_event(after, before, 2 * chosen)
                 if returns:
-                    _take(after, before, 2 * chosen + 1)
+                    _unlink_event(after, before, 2 * chosen + 1)
                     answered -= 1
                 event = after[end]
                 continue
@@ -249,11 +249,11 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
             number, state = order.pop()
             if operations[number].returned is not None:
                 taken &= ~(1 << number)
-                _put_back(after, before, 2 * number + 1)
+                _relink_event(after, before, 2 * number + 1)
                 answered += 1
             else:
                 unanswered &= ~(1 << number)
-            _put_back(after, before, 2 * number)
+            _relink_event(after, before, 2 * number)
         event = after[2 * number]
     return None
 
@@ -266,9 +266,9 @@ def _first_return(after: list[int], end: int) -> int:
     return event >> 1
 
 
-def _take(after: list[int], before: list[int], event: int) -> None:
+def _unlink_event(after: list[int], before: list[int], event: int) -> None:
     after[before[event]], before[after[event]] = after[event], before[event]
 
 
-def _put_back(after: list[int], before: list[int], event: int) -> None:
+def _relink_event(after: list[int], before: list[int], event: int) -> None:
     after[before[event]] = before[after[event]] = event

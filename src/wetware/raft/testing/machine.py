@@ -9,16 +9,16 @@ if TYPE_CHECKING:
 
     from wetware.raft.node.machine import Item
 
-__all__ = ["DeferredResult", "KeyValues", "decode_value", "encode_command"]
+__all__ = ["DeferredResult", "KeyValueMachine", "decode_value", "encode_command"]
 
 T = TypeVar("T")
-_NOTHING = "-"
+_NO_VALUE = "-"
 _CHUNK_BYTES = 16
 
 
 def encode_command(given: tuple[str | None, ...]) -> bytes:
     """Encode a `Register` operation as the value of an item."""
-    return "\0".join(_NOTHING if value is None else value for value in given).encode()
+    return "\0".join(_NO_VALUE if value is None else value for value in given).encode()
 
 
 def decode_value(data: bytes) -> str | bool | None:
@@ -38,7 +38,7 @@ class DeferredResult(Generic[T]):
         return self.work()
 
 
-class KeyValues:
+class KeyValueMachine:
     """A key-value `StateMachine` whose commands never fail.
 
     Args:
@@ -60,7 +60,7 @@ class KeyValues:
             self.values[key] = values[0]
             return b""
         old, new = values
-        if self.values.get(key, _NOTHING) != old:
+        if self.values.get(key, _NO_VALUE) != old:
             return b"no"
         self.values[key] = new
         return b"yes"

@@ -1,7 +1,7 @@
 """Injects faults and membership changes into a simulation.
 
-Each fault is one method of `Nemesis`, and `strike` picks one. They do only what an operator, or a faulty
-network, disk or clock, could do.
+Each fault is one method of `Nemesis`, and `inject_fault` picks one. They do only what an operator, or a
+faulty network, disk or clock, could do.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Nemesis:
             self._forget_leader,
         ]
 
-    def strike(self) -> None:
+    def inject_fault(self) -> None:
         """Inject one fault, and schedule the next."""
         world = self._world
         if world.ending:
@@ -63,17 +63,17 @@ class Nemesis:
         blow = self._struck[world.below(len(self._struck))]
         world.count[blow.__name__.strip("_")] += 1
         blow()
-        world.at(1 + world.below(2 * world.options.calm), self.strike)
+        world.at(1 + world.below(2 * world.options.calm), self.inject_fault)
 
     # machines
 
-    def _any(self) -> Server | None:
+    def _random_server(self) -> Server | None:
         servers = [server for server in self._world.servers.values() if server.up]
         return servers[self._world.below(len(servers))] if servers else None
 
     def _crash(self) -> None:
         world = self._world
-        victims = [self._any()] if world.chance(0.8) else list(world.servers.values())
+        victims = [self._random_server()] if world.chance(0.8) else list(world.servers.values())
         for server in victims:
             if server is not None and server.up:
                 server.crash(power=world.chance(0.6))
@@ -81,7 +81,7 @@ class Nemesis:
 
     def _crash_while_writing(self) -> None:
         """Cut the power just before one of a disk's next operations."""
-        server = self._any()
+        server = self._random_server()
         if server is None:
             return
         limit = server.disk.operations + 1 + self._world.below(9)
@@ -94,21 +94,21 @@ class Nemesis:
         server.disk.watch = watch
 
     def _pause(self) -> None:
-        server = self._any()
+        server = self._random_server()
         if server is not None and not server.paused:
             self._world.note(f"n{server.id} pauses")
             server.pause()
             self._world.at(100 + self._world.below(3000), server.resume)
 
     def _drift(self) -> None:
-        server = self._any()
+        server = self._random_server()
         if server is not None:
             slowest, fastest = self._world.options.drift
             server.period = 10_000 // (slowest + self._world.below(fastest - slowest + 1))
             self._world.note(f"n{server.id} ticks every {server.period}")
 
     def _fail_disk(self) -> None:
-        server = self._any()
+        server = self._random_server()
         if server is not None:
             world = self._world
             operation = ["sync", "sync", "write", "create", "rename", "sync_names"][world.below(6)]
@@ -126,7 +126,11 @@ class Nemesis:
         membership = world.membership
         if any(server.lost or server.damaged for server in world.servers.values()):
             return
-        if membership.voters_outgoing or len(membership.voters) < 3 or not self._settled(membership):
+        if (
+            membership.voters_outgoing
+            or len(membership.voters) < 3
+            or not self._is_membership_stable(membership)
+        ):
             return
         server = world.servers[membership.voters[world.below(len(membership.voters))]]
         if not server.up:
@@ -135,12 +139,12 @@ class Nemesis:
         names = [name for name in server.disk.names() if name.endswith((".segment", ".snapshot"))]
         name = names[world.below(len(names))]
         bit = world.below(8 * len(server.disk.contents(name)))
-        server.disk.flip(name, bit)
+        server.disk.flip_bit(name, bit)
         server.damaged = True
         world.note(f"n{server.id}'s file {name} has bit {bit} flipped")
         world.at(100 + world.below(1000), server.restart)
 
-    def _settled(self, membership: ConfState) -> bool:
+    def _is_membership_stable(self, membership: ConfState) -> bool:
         """Return whether every voter is up, knows the membership, and has no further change in its log."""
         for node_id in membership.voters:
             server = self._world.servers[node_id]
@@ -159,7 +163,7 @@ class Nemesis:
 
     # the network
 
-    def _sides(self) -> tuple[list[int], list[int]]:
+    def _random_split(self) -> tuple[list[int], list[int]]:
         world = self._world
         ids = sorted(node_id for node_id, server in world.servers.items() if not server.retired)
         world.rng.shuffle(ids)
@@ -167,16 +171,16 @@ class Nemesis:
         return ids[:size], ids[size:]
 
     def _part(self) -> None:
-        one, other = self._sides()
+        one, other = self._random_split()
         self._world.note(f"part {one} {other}")
-        self._world.network.part(one, other)
+        self._world.network.partition(one, other)
 
     def _part_one_way(self) -> None:
-        one, other = self._sides()
+        one, other = self._random_split()
         if self._world.chance(0.5):
             one, other = other, one
         self._world.note(f"part {one} -> {other}")
-        self._world.network.part(one, other, both_ways=False)
+        self._world.network.partition(one, other, both_ways=False)
 
     def _heal(self) -> None:
         world = self._world
@@ -203,19 +207,19 @@ class Nemesis:
         if leader is not None and leader.conf_state.voters:
             target = leader.conf_state.voters[world.below(len(leader.conf_state.voters))]
             world.note(f"n{leader.id} is asked to hand over to n{target}")
-            leader.ask(lambda node: node.transfer_leader(target))
+            leader.call_core(lambda node: node.transfer_leader(target))
 
     def _campaign(self) -> None:
-        server = self._any()
+        server = self._random_server()
         if server is not None:
             self._world.note(f"n{server.id} is asked to campaign")
-            server.ask(lambda node: node.campaign())
+            server.call_core(lambda node: node.campaign())
 
     def _forget_leader(self) -> None:
-        server = self._any()
+        server = self._random_server()
         if server is not None:
             self._world.note(f"n{server.id} is asked to forget its leader")
-            server.ask(lambda node: node.forget_leader())
+            server.call_core(lambda node: node.forget_leader())
 
     def change_membership(self) -> None:
         """Propose a plausible membership change to a node that believes it is the leader."""
@@ -226,21 +230,21 @@ class Nemesis:
         if change is None:
             return
         if len(change.changes) == 1 and not change.enters_joint and world.chance(0.5):
-            self._want(leader, change.changes[0])
+            self._request_change(leader, change.changes[0])
             return
         v1 = len(change.changes) == 1 and not change.enters_joint and world.chance(0.3)
 
         def propose(node: RawNode) -> object:
             return node.propose_conf_change(change, v1=v1)
 
-        if leader.ask(propose):
+        if leader.call_core(propose):
             world.note(f"n{leader.id} is asked for {change.changes} {change.transition.name}")
             world.count["membership changes proposed"] += 1
             for part in change.changes:
                 if part.type is not ChangeType.REMOVE:
                     world.boot(part.node_id)
 
-    def _want(self, leader: Server, part: Change) -> None:
+    def _request_change(self, leader: Server, part: Change) -> None:
         """Request a change as `Node.add` and `Node.remove` do, leaving the steps to the member."""
         world, goal = self._world, _GOALS[part.type]
         world.note(f"n{leader.id} is asked to make n{part.node_id} {goal.value}")
@@ -259,7 +263,9 @@ class Nemesis:
         if any(server.damaged for server in world.servers.values()):
             return None
         if world.chance(0.35):
-            parts = [part for part in (self._part_of_change(now) for _ in range(world.below(3) + 1)) if part]
+            parts = [
+                part for part in (self._random_single_change(now) for _ in range(world.below(3) + 1)) if part
+            ]
             names = {part.node_id for part in parts}
             removed = {part.node_id for part in parts if part.type is not ChangeType.ADD_VOTER}
             if not parts or len(names) < len(parts) or removed >= set(now.voters):
@@ -268,10 +274,10 @@ class Nemesis:
                 world.below(3)
             ]
             return ConfChange(tuple(parts), transition)
-        single = self._part_of_change(now)
+        single = self._random_single_change(now)
         return ConfChange((single,)) if single else None
 
-    def _part_of_change(self, now: ConfState) -> Change | None:
+    def _random_single_change(self, now: ConfState) -> Change | None:
         world = self._world
         voters, learners = now.voters, now.learners
         dice = world.below(10)

@@ -56,7 +56,7 @@ class Network:
         """Whether messages from one node to the other arrive."""
         return (sender, receiver) not in self.cut
 
-    def part(self, one: Iterable[int], other: Iterable[int], *, both_ways: bool = True) -> None:
+    def partition(self, one: Iterable[int], other: Iterable[int], *, both_ways: bool = True) -> None:
         """Cut the links from one group to the other."""
         other = list(other)
         for left in one:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from wetware.raft.core import Entry, HardState, Snapshot
-    from wetware.raft.log.durable import Step
+    from wetware.raft.log.durable import WriteBatch
     from wetware.raft.testing.invariants import Invariants
     from wetware.raft.testing.server import Server
 
@@ -51,19 +51,19 @@ class ObservedLog(DurableLog):
         hard_state: HardState | None = None,
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
-    ) -> Step:
+    ) -> WriteBatch:
         """As `DurableLog.prepare`."""
         if snapshot is not None and snapshot.data:
-            self.invariants.is_at(self.node_id, snapshot.index, snapshot.data)
+            self.invariants.check_state_at(self.node_id, snapshot.index, snapshot.data)
         return super().prepare(hard_state, entries, snapshot)
 
-    def prepare_snapshot(self, file: SnapshotFile) -> Step:
+    def prepare_snapshot(self, file: SnapshotFile) -> WriteBatch:
         """As `DurableLog.prepare_snapshot`."""
         written = load(self._fs, self._segments.log_id, file.ref)
-        self.invariants.is_at(self.node_id, written.index, written.data)
+        self.invariants.check_state_at(self.node_id, written.index, written.data)
         return super().prepare_snapshot(file)
 
-    def flush(self, step: Step) -> None:
+    def flush(self, step: WriteBatch) -> None:
         """As `DurableLog.flush`."""
         _, _, last, last_term = self.promised
         if step.restores and step.snapshot is not None:
@@ -78,7 +78,7 @@ class ObservedLog(DurableLog):
         self.promised = self.attempted
         if step.snapshot is not None:
             self.count["snapshots installed" if step.restores else "snapshots taken"] += 1
-        self.invariants.stores(self.node_id, before, step.entries)
+        self.invariants.check_stored(self.node_id, before, step.entries)
 
 
 class ObservedMember(Member):

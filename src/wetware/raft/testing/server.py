@@ -19,7 +19,7 @@ from wetware.raft.node.core.codec import decode_batch, encode_batch
 from wetware.raft.node.options import Options as MemberOptions
 from wetware.raft.testing.disk import CrashedError, SimulatedDisk
 from wetware.raft.testing.invariants import ViolationError
-from wetware.raft.testing.machine import KeyValues
+from wetware.raft.testing.machine import KeyValueMachine
 from wetware.raft.testing.observed import ObservedLog, ObservedMember
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class Server:
         self.period = 100
         self.log: ObservedLog | None = None
         self.member: ObservedMember | None = None
-        self._machine = KeyValues()
+        self._machine = KeyValueMachine()
         self._threaded = world.chance(world.options.async_share)
         self._allowed: tuple[Promise, ...] = ((0, 0, 0, 0),)
         self._founding = founding
@@ -125,7 +125,7 @@ class Server:
             self.log = log
             if self._founding is not None and log.last_index() == 0:
                 log.save(snapshot=self._founding)
-            self._machine = KeyValues(lambda: self._threaded and world.chance(0.1))
+            self._machine = KeyValueMachine(lambda: self._threaded and world.chance(0.1))
             self.member = ObservedMember(
                 self,
                 self.id,
@@ -154,7 +154,7 @@ class Server:
         world.count["torn tails cut"] += log.cut > 0
         world.note(f"n{self.id} starts at {log.last_index()} cut {log.cut}")
         world.at(world.below(self.period) + 1, self._tick, self.life)
-        self.touched()
+        self.schedule_turn()
 
     def _settings(self) -> _Settings:
         world, run = self.world, self.world.options
@@ -216,7 +216,7 @@ class Server:
             due = min(due, 1)
         backlog = list(self._backlog)
         self._backlog.clear()
-        self._do(lambda member: member.tick(self.world.seconds, due))
+        self._run_guarded(lambda member: member.tick(self.world.seconds, due))
         for event in backlog:
             event()
 
@@ -232,7 +232,7 @@ class Server:
             return False
         return True
 
-    def _do(self, work: Callable[[ObservedMember], object]) -> None:
+    def _run_guarded(self, work: Callable[[ObservedMember], object]) -> None:
         """Run work on the member. A disk failure or a crash during it ends the process."""
         member, world = self.member, self.world
         if member is None:
@@ -250,7 +250,7 @@ class Server:
             self.crash(power=world.chance(0.3))
             self._restart_later()
         else:
-            self.touched()
+            self.schedule_turn()
 
     # events
 
@@ -263,13 +263,13 @@ class Server:
         if self.paused:
             self._due_ticks += 1
             return True
-        self._pause_some(member.core)
+        self._pause_random_followers(member.core)
         before = world.events
-        self._do(lambda member: member.tick(world.seconds))
+        self._run_guarded(lambda member: member.tick(world.seconds))
         self._turn(self.life)
         return world.events <= before + 1  # only the turn was scheduled, and it has already run
 
-    def _pause_some(self, node: RawNode) -> None:
+    def _pause_random_followers(self, node: RawNode) -> None:
         """If this node is the leader, choose a new set of followers to pause."""
         world = self.world
         if (
@@ -282,14 +282,14 @@ class Server:
     def receive(self, batch: bytes, sender: int) -> None:
         """Handle a batch of messages."""
         if self._can_run_now(self.life, lambda: self.receive(batch, sender)):
-            self._do(lambda member: self._take(member, decode_batch(batch, self.id, sender)))
+            self._run_guarded(lambda member: self._deliver(member, decode_batch(batch, self.id, sender)))
 
     def receive_snapshot(self, message: Message) -> None:
         """Handle a snapshot."""
         if self._can_run_now(self.life, lambda: self.receive_snapshot(message)):
-            self._do(lambda member: self._take(member, [message]))
+            self._run_guarded(lambda member: self._deliver(member, [message]))
 
-    def _take(self, member: ObservedMember, messages: Sequence[Message]) -> None:
+    def _deliver(self, member: ObservedMember, messages: Sequence[Message]) -> None:
         try:
             member.receive(messages)
         except DroppedError:
@@ -298,17 +298,17 @@ class Server:
     def lost_message(self, life: int, peer: int) -> None:
         """Handle the transport's report that a message to a peer was lost."""
         if self._can_run_now(life, lambda: self.lost_message(life, peer)):
-            self._do(lambda member: member.outbound.lost(peer))
+            self._run_guarded(lambda member: member.outbound.lost(peer))
 
     def disconnected(self, life: int, peer: int) -> None:
         """Handle the transport's report that a peer is disconnected and cannot be reached."""
         if self._can_run_now(life, lambda: self.disconnected(life, peer)):
-            self._do(lambda member: member.disconnected(peer))
+            self._run_guarded(lambda member: member.disconnected(peer))
 
     def snapshot_sent(self, life: int, peer: int, *, ok: bool) -> None:
         """Handle the transport's report on whether a snapshot has arrived."""
         if self._can_run_now(life, lambda: self.snapshot_sent(life, peer, ok=ok)):
-            self._do(lambda member: member.snapshot_sent(peer, ok=ok))
+            self._run_guarded(lambda member: member.snapshot_sent(peer, ok=ok))
 
     def request(self, request: Request) -> None:
         """Handle a client's request."""
@@ -324,18 +324,18 @@ class Server:
 
         def ask(member: ObservedMember) -> None:
             try:
-                request.ask(member, answer, world.seconds + request.patience * TIME_UNIT_SECONDS)
+                request.submit(member, answer, world.seconds + request.patience * TIME_UNIT_SECONDS)
             except WetwareError as error:
                 if isinstance(error, InternalError):
                     raise
                 world.count[f"requests refused: {type(error).__name__}"] += 1
                 answer(error)
 
-        self._do(ask)
+        self._run_guarded(ask)
 
     # its process
 
-    def touched(self) -> None:
+    def schedule_turn(self) -> None:
         """Schedule a turn, in which the member handles all events up to then."""
         if not self._scheduled and self.member is not None:
             self._scheduled = True
@@ -346,7 +346,7 @@ class Server:
         if not self._scheduled:
             return True
         if self._can_run_now(life, lambda: self._turn(life)):
-            self._do(self._work)
+            self._run_guarded(self._work)
             self._scheduled = False
         return None
 
@@ -360,8 +360,8 @@ class Server:
                 continue
             if self._applying or not member.has_applies:
                 break
-            self._continue_applying(member.applying())
-        self._set_alarm(member)
+            self._continue_applying(member.apply_pending())
+        self._set_timer(member)
         for token, result in member.take_outcomes():
             if token is not None:
                 token(result)
@@ -369,27 +369,27 @@ class Server:
     def _send(self, member: ObservedMember) -> None:
         log, world = self.log, self.world
         assert log is not None, "a server that runs has a log"
-        for peer in member.outbound.take_posted():
+        for peer in member.outbound.take_peers_with_messages():
             outbox = member.outbound.outboxes[peer]
             while outbox:
                 messages = outbox.take(world.rng.choice((1, 1, 1 << 20)))
                 for message in messages:
-                    world.invariants.sends(message, log.initial_state()[0], log.last_index())
+                    world.invariants.check_sent(message, log.initial_state()[0], log.last_index())
                 world.send(self, peer, messages, encode_batch(messages))
         for message in member.outbound.take_snapshots():
-            world.invariants.sends(message, log.initial_state()[0], log.last_index())
+            world.invariants.check_sent(message, log.initial_state()[0], log.last_index())
             world.send_snapshot(self, message)
 
-    def _set_alarm(self, member: ObservedMember) -> None:
-        due = member.due
+    def _set_timer(self, member: ObservedMember) -> None:
+        due = member.next_deadline
         if due is not None and due != self._alarm:
             self._alarm = due
-            self.world.at(int((due - self.world.seconds) / TIME_UNIT_SECONDS) + 2, self._ring, self.life)
+            self.world.at(int((due - self.world.seconds) / TIME_UNIT_SECONDS) + 2, self._on_timer, self.life)
 
-    def _ring(self, life: int) -> None:
+    def _on_timer(self, life: int) -> None:
         self._alarm = None
-        if self._can_run_now(life, lambda: self._ring(life)):
-            self.touched()
+        if self._can_run_now(life, lambda: self._on_timer(life)):
+            self.schedule_turn()
 
     # writing
 
@@ -409,13 +409,13 @@ class Server:
     def _write(self, life: int, job: WriteJob) -> None:
         """Perform a write as the thread would. The member is notified later."""
         if self._can_run_now(life, lambda: self._write(life, job)):
-            self._do(lambda _: job.run())
-            self.world.at(self.world.below(10) + 1, self._written, life, job)
+            self._run_guarded(lambda _: job.run())
+            self.world.at(self.world.below(10) + 1, self._on_write_done, life, job)
 
-    def _written(self, life: int, job: WriteJob) -> None:
-        if self._can_run_now(life, lambda: self._written(life, job)):
+    def _on_write_done(self, life: int, job: WriteJob) -> None:
+        if self._can_run_now(life, lambda: self._on_write_done(life, job)):
             self._writing = False
-            self._do(lambda member: member.written(job))
+            self._run_guarded(lambda member: member.written(job))
 
     # applying
 
@@ -439,7 +439,7 @@ class Server:
                 next(waits.__await__())
             except StopIteration as done:
                 value = done.value
-                self._do(lambda _: self._continue_applying(applying, value))
+                self._run_guarded(lambda _: self._continue_applying(applying, value))
 
     # checks
 
@@ -456,12 +456,12 @@ class Server:
         if committed > seen:
             first = max(seen + 1, log.first_index())
             if first <= committed:
-                invariants.commits(log.entries(first, 1 << 60)[: committed + 1 - first], node.term)
+                invariants.check_committed(log.entries(first, 1 << 60)[: committed + 1 - first], node.term)
         if node.role is Role.LEADER:
-            invariants.leads(self.id, node.term, self._term_in_log)
+            invariants.check_leader(self.id, node.term, self._term_in_log)
             if committed > seen and self._term_in_log(committed) == node.term:
                 logs = {server.id: server.log for server in self.world.servers.values()}
-                invariants.counts_as_committed(committed, node.term, node.conf_state, logs)
+                invariants.check_commit_quorum(committed, node.term, node.conf_state, logs)
 
     def _term_in_log(self, index: int) -> int | None:
         """Return the term of an entry in the core's log, stored or not, or 0 if it was compacted."""
@@ -473,7 +473,7 @@ class Server:
 
     def membership_changed(self, index: int, before: ConfState, after: ConfState) -> None:
         """Check a membership change that the member has applied."""
-        if self.world.invariants.changes(self.id, index, before, after):
+        if self.world.invariants.check_conf_change(self.id, index, before, after):
             self.world.changed(index, before, after)
 
     # operator actions
@@ -487,10 +487,10 @@ class Server:
         def on_result(result: object) -> None:
             count["goals reached" if result is None else "goals not reached"] += 1
 
-        self._do(lambda member: member.change(on_result, node_id, goal, deadline))
+        self._run_guarded(lambda member: member.change(on_result, node_id, goal, deadline))
         return True
 
-    def ask(self, what: Callable[[RawNode], object]) -> bool:
+    def call_core(self, what: Callable[[RawNode], object]) -> bool:
         """Call the member's core as an operator would.
 
         Returns False if the core refuses, or the process is down.
@@ -503,5 +503,5 @@ class Server:
             if isinstance(error, InternalError):
                 raise
             return False
-        self.touched()
+        self.schedule_turn()
         return True

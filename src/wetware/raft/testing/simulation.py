@@ -301,7 +301,7 @@ class Simulation:
     def answer(self, request: Request, answer: Answer | WetwareError | str | None) -> None:
         """Deliver a node's response to a client."""
         if not self.chance(self.network.loss):
-            self.at(1 + self.below(20), request.client.hear, request, answer)
+            self.at(1 + self.below(20), request.client.on_response, request, answer)
 
     # the run
 
@@ -326,7 +326,7 @@ class Simulation:
             SimulationFailure: a bug was found.
         """
         self.begin()
-        self.at(self.options.calm, self._nemesis.strike)
+        self.at(self.options.calm, self._nemesis.inject_fault)
         try:
             while self.step < self.steps:
                 self._take_step()
@@ -352,7 +352,7 @@ class Simulation:
         self.network.heal()
         self.network.delay = (1, 20)
         for server in list(self.servers.values()):
-            server.disk.mend()
+            server.disk.clear_faults()
             server.resume()
             server.period = 100
             server.restart()

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Session, Volume
     from wetware.services.blobs.local_files import LocalBlob
 
-__all__ = ["Blobs", "TellProgress", "blobs_of"]
+__all__ = ["Blobs", "ProgressReceiver", "blobs_of"]
 
 MAX_READ_BYTES: Final = 1 << 20
 MAX_READS_IN_FLIGHT: Final = 4
@@ -126,7 +126,7 @@ class Blobs:
         await self.capability.fetch(
             cid=blob.cid.binary,
             source=LocalSource(blob),
-            progress=None if told is None else TellProgress(told),
+            progress=None if told is None else ProgressReceiver(told),
             pin=pin,
             name=name,
         )
@@ -145,7 +145,7 @@ class Blobs:
             RemoteError: no other node has the blob.
             LimitError: the node has no space for the blob.
         """
-        progress = None if told is None else TellProgress(told)
+        progress = None if told is None else ProgressReceiver(told)
         await self.capability.fetch(cid=_as_blob_cid(cid).binary, progress=progress, pin=pin, name=name)
 
     # --- reading ---
@@ -213,8 +213,8 @@ class Blobs:
             RemoteError: the node does not have the blob, or sends corrupt data.
         """
         try:
-            from wetware.services.blobs.copies import BlobCopy
-            from wetware.services.blobs.fetch import received_manifest
+            from wetware.services.blobs.fetch import fetch_manifest
+            from wetware.services.blobs.local_download import LocalDownload
             from wetware.services.blobs.transfer import Holder, Transfer
         except ImportError:
             raise LocalError(
@@ -222,9 +222,9 @@ class Blobs:
             ) from None
 
         name, path = _as_blob_cid(cid), Path(target)
-        manifest = await received_manifest(self.capability, name)
-        copy = await asyncio.to_thread(BlobCopy, name, manifest, path)
-        transfer = Transfer(name, copy, told=told)
+        manifest = await fetch_manifest(self.capability, name)
+        copy = await asyncio.to_thread(LocalDownload, name, manifest, path)
+        transfer = Transfer(name, copy, on_progress=told)
         transfer.search_finished = True
         transfer.offer(Holder("the node", self.capability))
         if not await transfer.run():
@@ -275,7 +275,7 @@ class Blobs:
         return Blobs((await self.capability.only(cid=_as_blob_cid(cid).binary)).blobs)
 
 
-class TellProgress(Progress_Server):
+class ProgressReceiver(Progress_Server):
     """A capability that receives a node's progress reports, and calls `told(bytes received, total bytes)`."""
 
     __slots__ = ("_told",)

@@ -28,7 +28,7 @@ from wetware.errors import ClosedError, WetwareError
 from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
-from wetware.services.blobs.incoming import BusyError, Incoming, WrongPieceError
+from wetware.services.blobs.incoming import BusyError, IncomingBlob, WrongPieceError
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.blobs.transfer import REQUEST_TIMEOUT_SECONDS, Holder, Transfer
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.schema.blobs_capnp import BlobSource
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["BlobFetcher", "BlobPeers", "ask_nodes", "received_manifest"]
+__all__ = ["BlobFetcher", "BlobPeers", "ask_nodes", "fetch_manifest"]
 
 MAX_CONCURRENT_QUERIES: Final = 16
 """How many nodes are queried concurrently for a blob."""
@@ -81,7 +81,7 @@ class BlobFetcher:
         self,
         cid: BlobCid,
         source: BlobSource | None = None,
-        told: Callable[[int, int], None] | None = None,
+        on_progress: Callable[[int, int], None] | None = None,
         *,
         slots: asyncio.Semaphore | None = None,
         pin: Callable[[BlobCid], None] | None = None,
@@ -93,12 +93,12 @@ class BlobFetcher:
         Args:
             cid: the blob.
             source: a holder of the blob, if the caller knows one.
-            told: a progress callback, called with (bytes received, total bytes).
+            on_progress: a progress callback, called with (bytes received, total bytes).
             slots: limits the caller's concurrent transfers. A shared transfer counts for the caller that
                 started it.
             pin: called in a thread to pin the blob once it has arrived. It raises `NoBlobError` if the blob
                 has already been evicted, which repeats the fetch.
-            private: whether the node itself is fetching an account's blob (see `Incoming`).
+            private: whether the node itself is fetching an account's blob (see `IncomingBlob`).
             viewer: the account that fetches.
 
         Raises:
@@ -109,7 +109,7 @@ class BlobFetcher:
             if self._closed:
                 raise ClosedError("cannot fetch the blob: this node is closing")
             if not await asyncio.to_thread(self.has, cid, viewer, claim=source is not None):
-                await self._join(cid, source, told, slots, viewer, private=private)
+                await self._join(cid, source, on_progress, slots, viewer, private=private)
             if pin is None:
                 return
             try:
@@ -139,7 +139,7 @@ class BlobFetcher:
         here = await asyncio.to_thread(self.store.access, cid)
         found = [] if here is None else [viewer.can_read(here)]
 
-        async def ask(holder: Holder) -> None:
+        async def query(holder: Holder) -> None:
             with contextlib.suppress(WetwareError, TimeoutError):
                 async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
                     answer = await (await holder.source()).held(cid=cid.binary)
@@ -147,14 +147,14 @@ class BlobFetcher:
                     found.append(viewer.can_read(_parse_access(answer)))
 
         if not any(found) and self.peers is not None:
-            await ask_nodes(self.peers, ask)
+            await ask_nodes(self.peers, query)
         return any(found) if found else None
 
     async def _join(
         self,
         cid: BlobCid,
         source: BlobSource | None,
-        told: Callable[[int, int], None] | None,
+        on_progress: Callable[[int, int], None] | None,
         slots: asyncio.Semaphore | None,
         viewer: Viewer,
         *,
@@ -171,15 +171,15 @@ class BlobFetcher:
             )
         if source is not None:
             fetch.offer(Holder("the sender", source))
-        if told is not None:
-            fetch.told.append(told)
+        if on_progress is not None:
+            fetch.progress_callbacks.append(on_progress)
         fetch.waiting += 1
         try:
             await asyncio.shield(fetch.task)
         finally:
             fetch.waiting -= 1
-            if told is not None:
-                fetch.told.remove(told)
+            if on_progress is not None:
+                fetch.progress_callbacks.remove(on_progress)
             if not fetch.waiting:
                 fetch.task.cancel()
                 if self._in_progress.get(key) is fetch:
@@ -205,7 +205,7 @@ class _Fetch:
         self.cid = cid
         self._private = private
         self.waiting = 0
-        self.told: list[Callable[[int, int], None]] = []
+        self.progress_callbacks: list[Callable[[int, int], None]] = []
         self._fetcher = fetcher
         self._slots = slots
         self._holders: dict[Holder, bytes | None] = {}  # holder -> bitmap of its pieces, or None for all
@@ -242,7 +242,7 @@ class _Fetch:
                 self._transfer = None
                 self._holders.clear()
 
-    async def _claim(self, manifest: Manifest) -> Incoming | None:
+    async def _claim(self, manifest: Manifest) -> IncomingBlob | None:
         """Start the transfer into the store.
 
         Return None if another process has fetched the blob meanwhile.
@@ -251,18 +251,18 @@ class _Fetch:
         while True:
             try:
                 claiming = asyncio.to_thread(
-                    Incoming, store, self.cid, manifest, private=self._private, viewer=self._viewer
+                    IncomingBlob, store, self.cid, manifest, private=self._private, viewer=self._viewer
                 )
-                # Delay cancellation, or the thread could create an `Incoming` that is never closed, leaving
-                # its folder locked.
-                return await uninterrupted(claiming, Incoming.close)
+                # Delay cancellation, or the thread could create an `IncomingBlob` that is never closed,
+                # leaving its folder locked.
+                return await uninterrupted(claiming, IncomingBlob.close)
             except BusyError:
                 await asyncio.sleep(POLL_INTERVAL_SECONDS)
             if await asyncio.to_thread(self._fetcher.has, self.cid, self._viewer, claim=True):
                 return None
 
-    async def _receive(self, incoming: Incoming) -> None:
-        transfer = self._transfer = Transfer(self.cid, incoming, told=self._report_progress)
+    async def _receive(self, incoming: IncomingBlob) -> None:
+        transfer = self._transfer = Transfer(self.cid, incoming, on_progress=self._report_progress)
         transfer.search_finished = self._search_finished
         for holder, pieces in self._holders.items():
             transfer.offer(holder, pieces)
@@ -271,8 +271,8 @@ class _Fetch:
             raise self._not_found_error()
 
     def _report_progress(self, done: int, total: int) -> None:
-        for told in self.told:
-            told(done, total)
+        for on_progress in self.progress_callbacks:
+            on_progress(done, total)
 
     # --- finding holders ---
     async def _find_holders(self) -> None:
@@ -316,7 +316,7 @@ class _Fetch:
                 asked.add(holder)
                 try:
                     async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
-                        return await received_manifest(await holder.source(), self.cid)
+                        return await fetch_manifest(await holder.source(), self.cid)
                 except TimeoutError:
                     self._failures[holder.name] = f"did not answer within {REQUEST_TIMEOUT_SECONDS:g} s"
                 except WetwareError as error:
@@ -327,9 +327,11 @@ class _Fetch:
             await self._holders_changed.wait()
 
     def _not_found_error(self) -> NoBlobError:
-        told = [f"{name} {why}" for name, why in self._failures.items()]
-        more = f"; and {len(told) - MAX_HOLDERS_IN_ERROR} more" if len(told) > MAX_HOLDERS_IN_ERROR else ""
-        asked = "; ".join(told[:MAX_HOLDERS_IN_ERROR]) or "there is no other node to ask"
+        reasons = [f"{name} {why}" for name, why in self._failures.items()]
+        more = (
+            f"; and {len(reasons) - MAX_HOLDERS_IN_ERROR} more" if len(reasons) > MAX_HOLDERS_IN_ERROR else ""
+        )
+        asked = "; ".join(reasons[:MAX_HOLDERS_IN_ERROR]) or "there is no other node to ask"
         return NoBlobError(f"the blob {self.cid} is not here, and no holder supplied it: {asked}{more}")
 
 
@@ -353,7 +355,7 @@ async def ask_nodes(peers: BlobPeers, ask: Callable[[Holder], Awaitable[object]]
     await asyncio.gather(*(worker() for _ in range(MAX_CONCURRENT_QUERIES)))
 
 
-async def received_manifest(source: BlobSource, cid: BlobCid) -> Manifest:
+async def fetch_manifest(source: BlobSource, cid: BlobCid) -> Manifest:
     """Request and verify a blob's manifest from a source.
 
     Raises:

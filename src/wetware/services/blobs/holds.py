@@ -14,15 +14,15 @@ import os
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base.secret_files import write_private
-from wetware.services.blobs.core.access import UNCLAIMED, Hold
+from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from pathlib import Path
 
-__all__ = ["NAMED", "HoldFiles"]
+__all__ = ["STORE_REFERENCE_LABEL", "HoldFiles"]
 
-NAMED: Final = "named by the store"
+STORE_REFERENCE_LABEL: Final = "named by the store"
 """The name that listings show for a blob that the key-value store refers to (`kv/named_blobs.py`)."""
 _SESSION_NAME: Final = "sessions"
 _FOLDERS: Final = ("pins", "cached")
@@ -76,7 +76,7 @@ class HoldFiles:
 
 def _encode(holds: Sequence[Hold], size: int) -> bytes:
     first = holds[0]
-    name = {"named": NAMED, "session": _SESSION_NAME}.get(first.kind, first.name)
+    name = {"named": STORE_REFERENCE_LABEL, "session": _SESSION_NAME}.get(first.kind, first.name)
     fields: dict[str, Any] = {"name": name, "owner": first.owner, "size": size, "holds": holds}
     if first.kind == "session":
         fields["private"] = True
@@ -96,8 +96,8 @@ def _read(path: Path) -> list[Hold]:
                 return holds
         else:
             name, owner = str(fields.get("name", "")), str(fields.get("owner") or "")
-            if name == NAMED:
-                return [UNCLAIMED._replace(owner=owner)]
+            if name == STORE_REFERENCE_LABEL:
+                return [LEGACY_HOLD._replace(owner=owner)]
             if fields.get("private") or name == _SESSION_NAME:
                 return [Hold(owner, "session", private=True)]
             return [Hold(owner, "pin", name=name)]

@@ -33,7 +33,7 @@ from wetware.errors import LimitError, RemoteError
 from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import PIECE
-from wetware.services.blobs.space import RESERVATION_FILE, room_for
+from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest, Piece
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["BusyError", "Incoming", "WrongPieceError", "checked_pieces"]
+__all__ = ["BusyError", "IncomingBlob", "WrongPieceError", "checked_pieces"]
 
 _ZERO_PIECE_DIGEST: Final = digest_of(bytes(PIECE))
 _GLOBAL_SYNC_FILE_COUNT: Final = 64
@@ -58,7 +58,7 @@ class WrongPieceError(RemoteError):
     """The received data does not match the requested piece."""
 
 
-class Incoming:
+class IncomingBlob:
     """A transfer into a store. It must be closed, whether or not it finished.
 
     Args:
@@ -126,9 +126,11 @@ class Incoming:
                 for key, entry in self._contents.items()
                 if key in hidden or not os.path.exists(f"{contents}/{key}")  # noqa: PTH110 - there may be many
             }
-            needed = sum(room_for(self.manifest.entries[self._contents[key]].size) for key in self._missing)
+            needed = sum(
+                size_on_disk(self.manifest.entries[self._contents[key]].size) for key in self._missing
+            )
             self._reserve(0)
-            self._store.space.make(needed)
+            self._store.space.free_space(needed)
             self._reserve(needed)
         except BaseException as error:
             os.close(self._descriptor)
@@ -187,7 +189,7 @@ class Incoming:
             return
         seen = set()
         with self._store.locked():
-            others = self._store.space.with_larger_files(PIECE, self._hidden)
+            others = self._store.space.blobs_with_larger_files(PIECE, self._hidden)
         for cid in others:
             other = self._store.read_manifest(cid, self._store.root / "manifests" / cid.hex)
             for key, entry in {} if other is None else other.contents().items():
@@ -275,10 +277,10 @@ class Incoming:
             os.sync()
         manifest = self._store.root / "manifests" / self._cid.hex
         with self._store.locked():
-            with self._store.space.changing() as changes:
+            with self._store.space.tracking_changes() as changes:
                 for key in self._missing:
                     if not os.path.exists(f"{contents}/{key}"):  # noqa: PTH110 - as above
-                        changes.append(room_for(self.manifest.entries[self._contents[key]].size))
+                        changes.append(size_on_disk(self.manifest.entries[self._contents[key]].size))
                     os.replace(f"{folder}/{key}", f"{contents}/{key}")  # noqa: PTH105 - as above
                 _sync(self._store.root / "contents")
                 if self._viewer.account:  # before the manifest: a blob without holds is not private
@@ -286,10 +288,10 @@ class Incoming:
                     self._store.add_hold(self._cid, hold, self.manifest.size)
                 encoded = self.manifest.encode()
                 if not manifest.exists():
-                    changes.append(room_for(len(encoded)))
+                    changes.append(size_on_disk(len(encoded)))
                 write_private(manifest, encoded, replace=True)
                 _sync(self._store.root / "manifests")
-                self._store.space.learn(manifest.name, self.manifest)
+                self._store.space.index_manifest(manifest.name, self.manifest)
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def close(self) -> None:

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import digest_of
 from wetware.services.blobs.core.manifest import (
-    AT_ONCE,
+    MAX_BATCH_BYTES,
     MAX_DEPTH,
     MAX_FILES,
     MAX_SIZE,
@@ -73,7 +73,7 @@ class LocalBlob:
         if not 0 < count <= self.manifest.count - first:
             raise LocalError("the requested chunks are out of range for this blob")
         pieces = list(self.manifest.run(first, count))
-        if sum(piece.size for piece in pieces) > AT_ONCE:
+        if sum(piece.size for piece in pieces) > MAX_BATCH_BYTES:
             raise LocalError("the requested chunks do not fit in one message: request fewer")
         read = []
         for entry, within in groupby(pieces, key=lambda piece: piece.entry):

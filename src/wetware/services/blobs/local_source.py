@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError
 from wetware.schema.blobs_capnp import BlobSource_Server
-from wetware.services.blobs.thread_turns import BatchedThreadRunner
+from wetware.services.blobs.batched_thread import BatchedThreadRunner
 
 if TYPE_CHECKING:
     from wetware.services.blobs.local_files import LocalBlob

@@ -8,7 +8,7 @@ from typing import Any, Self
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.schema.process_capnp import BytecodeCache_Server
 from wetware.services.blobs.core.blob_cid import digest_of
-from wetware.services.blobs.core.manifest import AT_ONCE, PIECE, Entry, Manifest
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE, Entry, Manifest
 from wetware.wasm.loading.cid import Cid
 
 __all__ = ["ProgramPieces", "ProgramSource"]
@@ -31,7 +31,7 @@ class ProgramPieces:
 
         A large one is hashed in a thread, so that the event loop is not blocked.
         """
-        return cls(content) if len(content) <= AT_ONCE else await asyncio.to_thread(cls, content)
+        return cls(content) if len(content) <= MAX_BATCH_BYTES else await asyncio.to_thread(cls, content)
 
     def pieces(self, first: int, count: int) -> memoryview:
         """Return `count` pieces, starting at index `first`.
@@ -39,7 +39,7 @@ class ProgramPieces:
         Fewer are returned at the end of the program, or if they would not fit in one message.
         """
         start = first * PIECE
-        return memoryview(self.content)[start : start + min(count * PIECE, AT_ONCE)]
+        return memoryview(self.content)[start : start + min(count * PIECE, MAX_BATCH_BYTES)]
 
 
 class ProgramSource(BytecodeCache_Server, BlobSource_Server):

@@ -30,7 +30,7 @@ from wetware.schema.blobs_capnp import Blobs_Server, Upload_Server
 from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.core.manifest import Manifest
-from wetware.services.blobs.fetch import BlobFetcher, received_manifest
+from wetware.services.blobs.fetch import BlobFetcher, fetch_manifest
 from wetware.services.blobs.rights import BLOBS, BlobRights, InFlightBytes, release_blob
 from wetware.services.blobs.source_server import SourceServer
 from wetware.services.blobs.store import BlobStore, NoBlobError
@@ -54,10 +54,10 @@ MAX_READ_BYTES: Final = 1 << 20
 PAGE_SIZE: Final = 1000
 MAX_TRANSFERS_PER_ACCOUNT: Final = 4
 """The maximum number of concurrent transfers per account. Further ones wait."""
-_UPLOADS: Final = "uploads of blobs"
-_DIRECTORIES: Final = "directories of blobs that are held"
-_NODE_LIMITS: Final = {_UPLOADS: 256, _DIRECTORIES: 1024}
-_ACCOUNT_LIMITS: Final = {_UPLOADS: 32, _DIRECTORIES: 256}
+_UPLOAD_QUOTA: Final = "uploads of blobs"
+_DIRECTORY_QUOTA: Final = "directories of blobs that are held"
+_NODE_LIMITS: Final = {_UPLOAD_QUOTA: 256, _DIRECTORY_QUOTA: 1024}
+_ACCOUNT_LIMITS: Final = {_UPLOAD_QUOTA: 32, _DIRECTORY_QUOTA: 256}
 PROGRESS_INTERVAL_SECONDS: Final = 0.2
 """The minimum time between progress reports."""
 
@@ -111,14 +111,14 @@ class NodeBlobs(Generic[K]):
         transfers = self._transfers.get(account)
         if transfers is None:
             transfers = self._transfers[account] = asyncio.Semaphore(MAX_TRANSFERS_PER_ACCOUNT)
-        quota = self._quotas.node if account is None else self._quotas.of(account)
+        quota = self._quotas.node if account is None else self._quotas.for_account(account)
         holder = _AccountState(
             account, quota, transfers, rights, self._in_flight.setdefault(account, InFlightBytes())
         )
         self._handles.add(holder)
         return BlobsServer(self, holder, write=rights.write)
 
-    def granted(self, account: K, grant: Grant) -> BlobsServer | None:
+    def handle_for_grant(self, account: K, grant: Grant) -> BlobsServer | None:
         """Return an account's blob handle, or None if the account's grant does not include blobs."""
         granted = grant.tenant or BLOBS in grant or f"{BLOBS}:read" in grant
         return self.handle(account, BlobRights.of(str(account), grant)) if granted else None
@@ -157,9 +157,9 @@ class _AccountState:
         self.transfers = transfers
         self.revoked = ""
 
-    def take(self, kind: str, what: object) -> None:
+    def acquire_quota(self, kind: str, what: object) -> None:
         """Count an object toward the quota until it is freed. Raises `LimitError` if the quota is full."""
-        self.quota.take(kind)
+        self.quota.acquire(kind)
         weakref.finalize(what, self.quota.add, kind, -1).atexit = False
 
 
@@ -212,7 +212,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         told = _ProgressReporter(progress) if progress else None
         holder, size = self._holder, 0
         if source and holder.limit is not None:  # refuse before the transfer, not after it
-            manifest = await received_manifest(source, cid)
+            manifest = await fetch_manifest(source, cid)
             await asyncio.to_thread(
                 fetcher.store.check_limit, self._viewer.account, cid, manifest, holder.limit
             )
@@ -231,7 +231,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         start_after, page_size = bytes(after), min(limit or PAGE_SIZE, PAGE_SIZE)
 
         def read_page() -> tuple[list[Any], bool]:
-            hidden, holds = store.sessions(), dict(store.held())
+            hidden, holds = store.sessions(), dict(store.all_holds())
             cids = [
                 cid
                 for cid in store.cids()
@@ -293,7 +293,7 @@ class BlobsServer(SourceServer, Blobs_Server):
             asyncio.to_thread(Upload, fetcher.store, self._viewer, self._holder.limit), Upload.close
         )
         try:
-            self._holder.take(_UPLOADS, upload)
+            self._holder.acquire_quota(_UPLOAD_QUOTA, upload)
         except LimitError:
             upload.close()
             raise
@@ -311,7 +311,7 @@ class BlobsServer(SourceServer, Blobs_Server):
                 # The blob has not arrived on this node yet, or was evicted right after it arrived.
                 await self._fetch(blob, source, progress)
             else:
-                self._holder.take(_DIRECTORIES, tree)
+                self._holder.acquire_quota(_DIRECTORY_QUOTA, tree)
                 await self._count_unpinned(store, blob, tree)
                 return {"volume": BlobVolume(tree)}
         await self._check_readable(store, blob)

@@ -7,10 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.schema.blobs_capnp import BlobSource_Server
+from wetware.services.blobs.batched_thread import BatchedThreadRunner
 from wetware.services.blobs.core.access import NODE_VIEWER, Access, Viewer
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.services.blobs.store import NoBlobError
-from wetware.services.blobs.thread_turns import BatchedThreadRunner
 
 if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest
@@ -95,8 +95,8 @@ class SourceServer(BlobSource_Server):
 
 def _pack_bitmap(here: bytes) -> bytes:
     """Pack one-byte flags into a bitmap. The first flag becomes the lowest bit of the first byte."""
-    number = int(here[::-1].translate(_DIGITS) or b"0", 2)
+    number = int(here[::-1].translate(_FLAG_TO_DIGIT) or b"0", 2)
     return number.to_bytes(-(-len(here) // 8), "little")
 
 
-_DIGITS: Final = bytes((ord("0"), *[ord("1")] * 255))
+_FLAG_TO_DIGIT: Final = bytes((ord("0"), *[ord("1")] * 255))

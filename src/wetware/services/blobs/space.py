@@ -36,12 +36,12 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.manifest import Manifest
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["RESERVATION_FILE", "Space", "charged_sizes", "room_for"]
+__all__ = ["RESERVATION_FILE", "SpaceManager", "charged_sizes", "size_on_disk"]
 
 RESERVATION_FILE: Final = "room"
 """The name of a sparse file whose size is the space that a transfer has reserved."""
 DISK_RESERVE_BYTES: Final = 256 << 20
-BLOCK: Final = 4096
+DISK_BLOCK_BYTES: Final = 4096
 
 _COUNT_FILE: Final = "used"
 """The file that caches the used bytes, with the modification times of the counted folders."""
@@ -50,9 +50,9 @@ _MAX_INDEXED_CONTENTS: Final = 1 << 18
 """The maximum number of contents in the in-memory index, which then takes about 60 MB."""
 
 
-def room_for(size: int) -> int:
+def size_on_disk(size: int) -> int:
     """Return the disk space that a file of this size takes, in whole blocks."""
-    return -(-size // BLOCK) * BLOCK
+    return -(-size // DISK_BLOCK_BYTES) * DISK_BLOCK_BYTES
 
 
 def charged_sizes(name: str, manifest: Manifest) -> dict[str, int]:
@@ -61,12 +61,12 @@ def charged_sizes(name: str, manifest: Manifest) -> dict[str, int]:
     A manifest that is larger than one disk block is included under the key `name`.
     """
     sizes = {key: manifest.entries[number].size for key, number in manifest.contents().items()}
-    if (size := len(manifest.encode())) > BLOCK:
+    if (size := len(manifest.encode())) > DISK_BLOCK_BYTES:
         sizes[name] = size
     return sizes
 
 
-class Space:
+class SpaceManager:
     """The space accounting of one store.
 
     Args:
@@ -102,7 +102,7 @@ class Space:
             with os.scandir(self._root / part) as found:
                 for entry in found:
                     with contextlib.suppress(FileNotFoundError):
-                        total += room_for(entry.stat().st_size)
+                        total += size_on_disk(entry.stat().st_size)
         self._save_count(total)
         return total
 
@@ -114,7 +114,7 @@ class Space:
             (self._root / _COUNT_FILE).write_text(" ".join(map(str, (total, *self._folder_mtimes()))))
 
     @contextlib.contextmanager
-    def changing(self) -> Iterator[list[int]]:
+    def tracking_changes(self) -> Iterator[list[int]]:
         """Keep the cached count current while the block adds and removes files.
 
         The block appends each file's size to the yielded list, negated for a removal.
@@ -125,7 +125,7 @@ class Space:
 
     def _reserved_bytes(self) -> int:
         promised = 0
-        for _, folder in self._store.manifests_under_way():
+        for _, folder in self._store.incoming_manifests():
             with contextlib.suppress(OSError):
                 promised += (folder / RESERVATION_FILE).stat().st_size
         return promised
@@ -138,7 +138,7 @@ class Space:
         return max(self.used() + needed - self.max_bytes, needed - self._free_disk_bytes())
 
     # --- eviction ---
-    def make(self, needed: int) -> None:
+    def free_space(self, needed: int) -> None:
         """Free space for `needed` bytes, evicting other blobs if necessary.
 
         Raises:
@@ -147,7 +147,7 @@ class Space:
         missing = self._shortfall_bytes(needed)
         if missing <= 0:
             return
-        for _, folder in self._store.manifests_under_way():
+        for _, folder in self._store.incoming_manifests():
             self.drop_unused(folder)
         missing = self._shortfall_bytes(needed)
         if missing <= 0:
@@ -166,7 +166,7 @@ class Space:
             for key, size in self._content_sizes[cid.hex].items():
                 dropped[key] += 1
                 if dropped[key] == self._references[key] and key not in arriving:
-                    gone[key] = room_for(size)
+                    gone[key] = size_on_disk(size)
                     freed += gone[key]
         if freed < missing:
             allowed = self.max_bytes
@@ -183,7 +183,7 @@ class Space:
                 used=needed,
                 allowed=allowed,
             )
-        with self.changing() as changes:
+        with self.tracking_changes() as changes:
             changes += [-self._remove_manifest(cid) for cid in chosen]
             changes += [-_unlink(self._store.content_path(key)) for key in gone]
 
@@ -192,7 +192,7 @@ class Space:
         if self._in_use(cid):
             raise LocalError(f"cannot remove the blob {cid}: a program is using it; wait until it exits")
         arriving = self._refresh_index()
-        with self.changing() as changes:
+        with self.tracking_changes() as changes:
             changes.append(-self._remove_manifest(cid))
             for key in self._content_sizes.get(cid.hex, ()):
                 if self._references[key] == 1 and key not in arriving:
@@ -227,24 +227,24 @@ class Space:
             except LocalError:  # a temporary or foreign file
                 continue
             if manifest is None:
-                with self.changing() as changes:  # the manifest is damaged, so its blob is unreadable
+                with self.tracking_changes() as changes:  # the manifest is damaged, so its blob is unreadable
                     changes.append(-_unlink(path))
                 continue
-            self.learn(name, manifest)
+            self.index_manifest(name, manifest)
         arriving = set[str]()
-        for cid, folder in self._store.manifests_under_way():
+        for cid, folder in self._store.incoming_manifests():
             coming = self._store.read_manifest(cid, folder / "manifest")
             arriving.update(() if coming is None else coming.contents())
         return arriving
 
-    def learn(self, name: str, manifest: Manifest) -> None:
+    def index_manifest(self, name: str, manifest: Manifest) -> None:
         """Add a manifest's contents to the in-memory index. `name` is the manifest's file name."""
         if name not in self._content_sizes:
             self._content_sizes[name] = {
                 key: manifest.entries[n].size for key, n in manifest.contents().items()
             }
             self._references.update(self._content_sizes[name].keys())
-            if (size := len(manifest.encode())) > BLOCK:
+            if (size := len(manifest.encode())) > DISK_BLOCK_BYTES:
                 self._large_manifests[name] = size
             if manifest.session:
                 self._sessions.add(name)
@@ -273,7 +273,7 @@ class Space:
         named = Counter(key for name in names for key in self._content_sizes.get(name, ()))
         return {key for key, count in named.items() if count == self._references[key]}
 
-    def with_larger_files(self, size: int, excluded: Collection[str]) -> list[BlobCid]:
+    def blobs_with_larger_files(self, size: int, excluded: Collection[str]) -> list[BlobCid]:
         """Return the blobs that contain a file larger than `size` bytes, skipping the blobs in `excluded`."""
         self._refresh_index()
         return [
@@ -294,7 +294,7 @@ class Space:
         """Return the disk space used by each stored file that no manifest or transfer refers to."""
         with os.scandir(self._root / "contents") as found:
             return {
-                entry.name: room_for(entry.stat().st_size)
+                entry.name: size_on_disk(entry.stat().st_size)
                 for entry in found
                 if entry.name not in self._references and entry.name not in arriving
             }
@@ -315,7 +315,7 @@ def _unlink(path: Path) -> int:
         path.unlink()
     except FileNotFoundError:
         return 0
-    return room_for(size)
+    return size_on_disk(size)
 
 
 def _locked_by_others(folder: Path) -> bool:

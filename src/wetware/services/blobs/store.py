@@ -37,19 +37,19 @@ from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import write_private
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError, WetwareError
-from wetware.services.blobs.core.access import NODE_VIEWER, UNCLAIMED, Access, Hold, Viewer
+from wetware.services.blobs.core.access import LEGACY_HOLD, NODE_VIEWER, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
-from wetware.services.blobs.core.manifest import AT_ONCE, Manifest
-from wetware.services.blobs.holds import NAMED, HoldFiles
-from wetware.services.blobs.space import BLOCK, Space, charged_sizes
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, Manifest
+from wetware.services.blobs.holds import STORE_REFERENCE_LABEL, HoldFiles
+from wetware.services.blobs.space import DISK_BLOCK_BYTES, SpaceManager, charged_sizes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
-    from wetware.services.blobs.incoming import Incoming
+    from wetware.services.blobs.incoming import IncomingBlob
 
-__all__ = ["DEFAULT_MAX_BYTES", "NAMED", "BlobStore", "NoBlobError", "Stored"]
+__all__ = ["DEFAULT_MAX_BYTES", "STORE_REFERENCE_LABEL", "BlobInfo", "BlobStore", "NoBlobError"]
 
 FORMAT: Final = b"wetware blobs 1\n"
 DEFAULT_MAX_BYTES: Final = 20 << 30
@@ -69,7 +69,7 @@ class NoBlobError(LocalError):
 
 
 @dataclass(frozen=True, slots=True)
-class Stored:
+class BlobInfo:
     """The description of a blob in the store.
 
     Attributes:
@@ -109,12 +109,12 @@ class BlobStore:
 
     def __init__(self, root: Path, max_bytes: int = DEFAULT_MAX_BYTES) -> None:
         self.root = private_directory(root, variable="WW_DATA", readable=False)
-        self.incoming: dict[BlobCid, Incoming] = {}
+        self.incoming: dict[BlobCid, IncomingBlob] = {}
         self._manifest_cache: OrderedDict[BlobCid, Manifest] = OrderedDict()
         self.holds = HoldFiles(self.root)
         with self.locked():
             self._check_format()
-        self.space = Space(self, max_bytes)
+        self.space = SpaceManager(self, max_bytes)
 
     def _check_format(self) -> None:
         path = self.root / "format"
@@ -167,7 +167,7 @@ class BlobStore:
         return self.root / "contents" / key
 
     def read_pieces(self, cid: BlobCid, first: int, count: int) -> bytes:
-        """Read consecutive pieces, up to `AT_ONCE`.
+        """Read consecutive pieces, up to `MAX_BATCH_BYTES`.
 
         Raises:
             NoBlobError: a piece is not in the store.
@@ -182,7 +182,7 @@ class BlobStore:
             raise NoBlobError(f"this node does not have chunk {first} and later chunks of the blob {cid}")
         pieces = list(manifest.run(first, count))
         total = sum(piece.size for piece in pieces)
-        if total > AT_ONCE:
+        if total > MAX_BATCH_BYTES:
             raise LocalError("the requested chunks do not fit in one message: request fewer")
         if arriving is not None and not all(map(arriving.has, pieces)):
             raise NoBlobError(f"a requested chunk of the blob {cid} has not arrived on this node yet")
@@ -251,7 +251,7 @@ class BlobStore:
                 found.append(BlobCid.from_hex(name))
         return found
 
-    def stored(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> Stored | None:
+    def stored(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> BlobInfo | None:
         """Describe a blob, or return None if it is absent. This does not count as a use."""
         path = self.root / "manifests" / cid.hex
         manifest = self._manifest_cache.get(cid) or self.read_manifest(cid, path)
@@ -262,7 +262,7 @@ class BlobStore:
         except OSError:
             return None
         name = self.pin_name(cid, viewer)
-        return Stored(
+        return BlobInfo(
             cid, manifest.size, manifest.files, manifest.directory, name is not None, name or "", used
         )
 
@@ -274,7 +274,7 @@ class BlobStore:
         seen += [hold for hold in holds if not viewer.account or (viewer.shared and not hold.private)]
         if not seen:
             return None
-        return next((hold.name for hold in seen if hold.kind != "named"), NAMED)
+        return next((hold.name for hold in seen if hold.kind != "named"), STORE_REFERENCE_LABEL)
 
     def access(self, cid: BlobCid) -> Access | None:
         """Return the access rights of a blob, or None if the store does not have the complete blob."""
@@ -316,7 +316,7 @@ class BlobStore:
 
         def replaced(old: Hold) -> bool:
             if hold.kind == "named":  # a private key and a shared one can name the same blob
-                return old == UNCLAIMED or (old.owner, old.kind) == (hold.owner, "cached")
+                return old == LEGACY_HOLD or (old.owner, old.kind) == (hold.owner, "cached")
             return old.owner == hold.owner and old.kind in (hold.kind, "cached")
 
         self.holds.write(cid.hex, [*(old for old in holds if not replaced(old)), hold], size)
@@ -355,7 +355,7 @@ class BlobStore:
         except LocalError:
             self.release(cid, chosen)
 
-    def held(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
+    def all_holds(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
         """Return a (CID, holds) pair for each blob that has at least one hold."""
         with self.locked():
             return [
@@ -398,7 +398,7 @@ class BlobStore:
                 used=used + added,
                 allowed=limit,
             )
-        if len(kept) >= (count := max(limit // BLOCK, _MIN_BLOB_COUNT)):
+        if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOB_COUNT)):
             raise LimitError(
                 f"too many blobs on this node: a limit of {format_size(limit)} allows {count}; remove some",
                 limit="blobs",
@@ -419,7 +419,7 @@ class BlobStore:
             self._manifest_cache.pop(cid, None)
             return True
 
-    def manifests_under_way(self) -> Iterator[tuple[BlobCid, Path]]:
+    def incoming_manifests(self) -> Iterator[tuple[BlobCid, Path]]:
         """Yield the CID and folder of each transfer, including those left by killed processes."""
         for path in sorted((self.root / "incoming").iterdir()):
             with contextlib.suppress(LocalError):

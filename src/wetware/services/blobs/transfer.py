@@ -16,9 +16,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.errors import WetwareError
+from wetware.services.blobs.batched_thread import BatchedThreadRunner
 from wetware.services.blobs.core.download import Download
 from wetware.services.blobs.incoming import WrongPieceError
-from wetware.services.blobs.thread_turns import BatchedThreadRunner
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -96,7 +96,7 @@ class Transfer:
     Args:
         cid: the blob's CID.
         place: the destination of the pieces.
-        told: a progress callback, called with (bytes received, total bytes).
+        on_progress: a progress callback, called with (bytes received, total bytes).
 
     Attributes:
         news: set this to wake the transfer, when a holder was added or some time has passed.
@@ -108,11 +108,11 @@ class Transfer:
         cid: BlobCid | Cid,
         place: Destination,
         *,
-        told: Callable[[int, int], None] | None = None,
+        on_progress: Callable[[int, int], None] | None = None,
     ) -> None:
         self._cid = cid
         self._destination = place
-        self._on_progress = told
+        self._on_progress = on_progress
         manifest = place.manifest
         sizes = list(manifest.sizes())
         start = random.randrange(manifest.count) if manifest.count else 0  # noqa: S311 - no secret
@@ -151,7 +151,7 @@ class Transfer:
                 self.news.clear()
                 self._send_requests()
                 if self.search_finished and not self._requests and self._download.is_stalled:
-                    if not self._download.partial() or loop.time() - moved > STALL_TIMEOUT_SECONDS:
+                    if not self._download.partial_holders() or loop.time() - moved > STALL_TIMEOUT_SECONDS:
                         return False
                 elif self._requests:
                     moved = loop.time()
@@ -206,8 +206,8 @@ class Transfer:
                         partial(self._destination.write, ask.first, ask.count, answer.content)
                     )
             except WrongPieceError as error:
-                download.lied(ask, str(error))
+                download.on_corrupt_data(ask, str(error))
             else:
-                download.arrived(ask)
+                download.on_received(ask)
         finally:
             self._holders[holder] -= 1

@@ -16,7 +16,7 @@ import secrets
 import shutil
 from typing import TYPE_CHECKING, Self
 
-from wetware.base.locks import share
+from wetware.base.locks import lock_shared
 from wetware.errors import LocalError
 from wetware.services.blobs.store import NoBlobError
 
@@ -40,7 +40,7 @@ class Tree:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
-        share(self._descriptor)
+        lock_shared(self._descriptor)
 
     def close(self) -> None:
         """Unlock the directory, so that it may be removed."""

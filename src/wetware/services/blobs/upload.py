@@ -17,8 +17,8 @@ from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
 from wetware.services.blobs.core.manifest import MAX_FILES, PIECE, Entry, Manifest
-from wetware.services.blobs.incoming import Incoming
-from wetware.services.blobs.space import RESERVATION_FILE, room_for
+from wetware.services.blobs.incoming import IncomingBlob
+from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
 if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
@@ -86,7 +86,7 @@ class Upload:
                 del self._partial_piece[:PIECE]
 
     def finish(self) -> BlobCid:
-        """Move the blob into the store and return its CID. Raises the errors of `Manifest` and `Incoming`."""
+        """Move the blob into the store and return its CID. Raises like `Manifest` and `IncomingBlob`."""
         with self._lock:
             self._check()
             directory = bool(self._path)
@@ -107,7 +107,7 @@ class Upload:
                         self._folder.rename(place)
                     os.close(self._descriptor)
                     self._descriptor = -1
-                incoming = Incoming(self._store, cid, manifest, viewer=self._viewer)
+                incoming = IncomingBlob(self._store, cid, manifest, viewer=self._viewer)
                 try:
                     if not all(incoming.here):
                         raise LimitError("the upload was evicted by other transfers: the store is too full")
@@ -148,11 +148,11 @@ class Upload:
         self._hashes, self._size = [], 0
 
     def _write_piece(self, piece: bytes) -> None:
-        self._used += room_for(len(piece))
+        self._used += size_on_disk(len(piece))
         if self._used > self._reserved:
             with self._store.locked():
                 step = min(_MAX_RESERVATION_BYTES, self._used)
-                self._store.space.make(step)
+                self._store.space.free_space(step)
                 self._reserved += step
                 with (self._folder / RESERVATION_FILE).open("ab") as file:
                     file.truncate(self._reserved)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from wetware.capnp.client import Client
     from wetware.capnp.hooks import Answer
 
-__all__ = ["answers", "final_target", "is_lost", "is_remote", "probe"]
+__all__ = ["final_target", "is_alive", "is_lost", "is_remote", "probe"]
 
 _NO_INTERFACE: Final = 0x8E3C5E0A1F8B7D42
 """An interface id that no object implements, so a live provider responds with `unimplemented`."""
@@ -57,7 +57,7 @@ def probe(capability: Client, lost: Callable[[], object]) -> Answer:
     return sent
 
 
-async def answers(capability: Client) -> bool:
+async def is_alive(capability: Client) -> bool:
     """Ping the provider, without a timeout, and return whether it is alive."""
     answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
     lost: list[bool] = []

@@ -10,7 +10,7 @@ Invariants:
    and within `PROBE_INTERVAL_SECONDS` if it is reached through another node.
 4. A caller that watches for changes costs nothing until there are some.
 5. Names that start with `cluster/` are cluster-wide. Writes to them go through `SharedNames`, which keeps the
-   table in sync. An entry provided by another node is an `Elsewhere`, and that node reports its loss.
+   table in sync. An entry provided by another node is an `RemoteLocation`, and that node reports its loss.
 
 Tested in `tests/services/test_capstore.py`.
 """
@@ -33,9 +33,9 @@ from wetware.schema.capstore_capnp import (
     VersionedStore_Server,
     VersionedStore_State,
 )
-from wetware.services.capstore.core.table import ENTRIES, NAMES, PAGE_SIZE, Change, Table
+from wetware.services.capstore.core.table import ENTRY_QUOTA, NAME_BYTES_QUOTA, PAGE_SIZE, Change, Table
 from wetware.services.capstore.liveness import is_lost, is_remote, probe
-from wetware.services.capstore.shared_names import Elsewhere, is_shared
+from wetware.services.capstore.shared_names import RemoteLocation, is_shared
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -62,9 +62,9 @@ _RIGHTS: Final = {
 `cluster` allows writing cluster-wide names, and `write` all other names.
 """
 
-_WATCHES: Final = "watchers of the capability store"
-_NODE_LIMITS: Final = {ENTRIES: 16_384, NAMES: 1 << 20, _WATCHES: 4096}
-_ACCOUNT_LIMITS: Final = {ENTRIES: 1024, NAMES: 64 << 10, _WATCHES: 256}
+_WATCH_QUOTA: Final = "watchers of the capability store"
+_NODE_LIMITS: Final = {ENTRY_QUOTA: 16_384, NAME_BYTES_QUOTA: 1 << 20, _WATCH_QUOTA: 4096}
+_ACCOUNT_LIMITS: Final = {ENTRY_QUOTA: 1024, NAME_BYTES_QUOTA: 64 << 10, _WATCH_QUOTA: 256}
 
 SWEEP_INTERVAL_SECONDS: Final = 0.5
 """How often to check for lost providers."""
@@ -103,7 +103,7 @@ class NodeStore(Generic[K]):
     """
 
     def __init__(self, shared: Callable[[], SharedNames] | None = None) -> None:
-        self.table: Table[Client | Elsewhere] = Table()
+        self.table: Table[Client | RemoteLocation] = Table()
         self._make_shared = shared
         self._shared: SharedNames | None = None
         self.quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
@@ -116,7 +116,7 @@ class NodeStore(Generic[K]):
 
     def handle(self, account: K | None = None) -> CapStoreServer:
         """Return a handle with all rights for an account. None means the node itself."""
-        quota = self.quotas.node if account is None else self.quotas.of(account)
+        quota = self.quotas.node if account is None else self.quotas.for_account(account)
         holder = _AccountState(account, quota)
         self._holders.add(holder)
         return CapStoreServer(self, holder)
@@ -125,7 +125,7 @@ class NodeStore(Generic[K]):
         """Return a client of the store for the node itself."""
         return VersionedStore(hook_of(self.handle()))
 
-    def granted(self, account: K, grant: Any) -> CapStoreServer | None:
+    def handle_for_grant(self, account: K, grant: Any) -> CapStoreServer | None:
         """Return an account's store handle, or None if the account's grant does not include the store."""
         if CAP_STORE in grant:
             return self.handle(account)
@@ -146,16 +146,16 @@ class NodeStore(Generic[K]):
 
     def forget(self, account: K) -> None:
         """Delete the entries of an account."""
-        for name in self.table.forget(self.quotas.of(account)):
+        for name in self.table.forget(self.quotas.for_account(account)):
             self.changed(name)
 
-    def shared(self, name: str) -> SharedNames | None:
+    def shared_names_for(self, name: str) -> SharedNames | None:
         """Return the `SharedNames` if this name or prefix is cluster-wide, else None."""
         if self._shared is None and is_shared(name) and self._make_shared is not None:
             self._shared = self._make_shared()
         return self._shared if is_shared(name) else None
 
-    def share_through(self, shared: Callable[[], SharedNames]) -> None:
+    def set_shared_names_provider(self, shared: Callable[[], SharedNames]) -> None:
         """Set the function that provides the cluster-wide names; it is called at their first use."""
         self._make_shared = shared
 
@@ -170,9 +170,9 @@ class NodeStore(Generic[K]):
         """Handle a local change: propagate it to the cluster if the name is shared, and wake the watchers."""
         if self._shared is not None and is_shared(name):
             self._shared.changed(name)
-        self.told(name)
+        self.notify_watchers(name)
 
-    def told(self, name: str) -> None:
+    def notify_watchers(self, name: str) -> None:
         """Wake the watchers of a changed entry, and restart the liveness checks of its provider."""
         if (question := self._probes.pop(name, None)) is not None:
             question.cancel()
@@ -185,7 +185,7 @@ class NodeStore(Generic[K]):
         if self._timer is None and len(self.table):
             self._timer = asyncio.get_running_loop().call_later(SWEEP_INTERVAL_SECONDS, self._tick)
 
-    async def change(self, prefix: str) -> None:
+    async def wait_for_change(self, prefix: str) -> None:
         """Wait until an entry whose name starts with `prefix` changes."""
         waiting: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._watching[waiting] = prefix
@@ -208,26 +208,26 @@ class NodeStore(Generic[K]):
         """
         for name in [name for name, question in self._probes.items() if question.done]:
             del self._probes[name]
-        entries, self._sweep_cursor = self.table.held(self._sweep_cursor, SWEEP_BATCH_SIZE)
+        entries, self._sweep_cursor = self.table.live_page(self._sweep_cursor, SWEEP_BATCH_SIZE)
         for name, held in entries:
-            if isinstance(held, Elsewhere):
+            if isinstance(held, RemoteLocation):
                 continue
             if is_lost(held):
-                self.lose(name, held)
+                self.mark_lost(name, held)
             elif ask and name not in self._probes and is_remote(held):
                 # One probe at a time, or they would pile up in the channel of a paused guest.
-                self._probes[name] = probe(held, partial(self.lose, name, held))
+                self._probes[name] = probe(held, partial(self.mark_lost, name, held))
 
-    def look(self, name: str) -> None:
+    def check_liveness(self, name: str) -> None:
         """Mark an entry as lost if its provider is already known to be gone."""
         if self.table.version(name):
             held = self.table.get(name)[0]
-            if not isinstance(held, Elsewhere) and is_lost(held):
-                self.lose(name, held)
+            if not isinstance(held, RemoteLocation) and is_lost(held):
+                self.mark_lost(name, held)
 
-    def lose(self, name: str, held: Client | Elsewhere) -> None:
+    def mark_lost(self, name: str, held: Client | RemoteLocation) -> None:
         """Mark an entry as lost, unless its capability has been replaced since `held` was read."""
-        if self.table.lose(name, held):
+        if self.table.mark_lost(name, held):
             self.changed(name)
 
     def close(self) -> None:
@@ -298,20 +298,20 @@ class CapStoreServer(VersionedStore_Server):
     async def get(self, *, id: str, context: Any) -> Any:  # noqa: A002 - the schema's
         self._check_read()
         store, name = self._store, self._prefix + id
-        shared = store.shared(name)
+        shared = store.shared_names_for(name)
         if shared is not None:
             with contextlib.suppress(BrokenError):  # without a quorum, fall back to the local state
                 await shared.refresh(name)
-        store.look(name)
+        store.check_liveness(name)
         held, version = store.table.get(name)
-        if isinstance(held, Elsewhere):
+        if isinstance(held, RemoteLocation):
             assert shared is not None, "only names of the cluster lead to other nodes"
             held = await shared.fetch(held)
         return {"cap": held, "version": version}
 
     async def watch(self, *, prefix: str, since: int, context: Any) -> Any:
         prefix = self._prefix + prefix
-        self._store.shared(prefix)  # starts following cluster-wide names
+        self._store.shared_names_for(prefix)  # starts following cluster-wide names
         while True:
             self._check_read()
             told = self._store.table.changes(prefix, since)
@@ -321,11 +321,11 @@ class CapStoreServer(VersionedStore_Server):
             if changes:
                 return {"changes": self._to_entries(changes), "revision": revision}
             since = revision
-            self._holder.quota.take(_WATCHES)
+            self._holder.quota.acquire(_WATCH_QUOTA)
             try:
-                await self._store.change(prefix)
+                await self._store.wait_for_change(prefix)
             finally:
-                self._holder.quota.add(_WATCHES, -1)
+                self._holder.quota.add(_WATCH_QUOTA, -1)
 
     def _to_entries(
         self, changes: Sequence[Change]
@@ -339,12 +339,12 @@ class CapStoreServer(VersionedStore_Server):
     async def list(self, *, prefix: str, after: str, limit: int, context: Any) -> Any:
         self._check_read()
         behind = self._prefix + after if after else ""
-        if (shared := self._store.shared(self._prefix + prefix)) is not None:
+        if (shared := self._store.shared_names_for(self._prefix + prefix)) is not None:
             await shared.refresh(self._prefix + prefix)
         table, asked = self._store.table, (self._prefix + prefix, behind, min(limit or PAGE_SIZE, PAGE_SIZE))
         for change in table.page(*asked)[0]:
             if change.state == "live":
-                self._store.look(change.name)
+                self._store.check_liveness(change.name)
         changes, more = table.page(*asked)
         return {"entries": self._to_entries(changes), "more": more, "revision": table.revision}
 
@@ -359,7 +359,7 @@ class CapStoreServer(VersionedStore_Server):
         if not name:
             raise LocalError("the name of a capability cannot be empty")
         name = self._prefix + name
-        if (shared := self._store.shared(name)) is not None:
+        if (shared := self._store.shared_names_for(name)) is not None:
             return await shared.set(name, capability, self._holder.quota, expected)
         version = self._store.table.set(name, capability, self._holder.quota)
         self._store.changed(name)
@@ -368,9 +368,9 @@ class CapStoreServer(VersionedStore_Server):
     async def compare_and_set(self, *, id: str, cap: Client, version: int, context: Any) -> Any:  # noqa: A002
         store, name = self._store, self._prefix + id
         self._check_write(name)
-        if (shared := store.shared(name)) is not None:
+        if (shared := store.shared_names_for(name)) is not None:
             await shared.refresh(name)
-        store.look(name)
+        store.check_liveness(name)
         found = store.table.version(name)
         if found == version and (made := await self._set(id, cap, version)):
             return {"done": True, "version": made}
@@ -379,7 +379,7 @@ class CapStoreServer(VersionedStore_Server):
     async def delete(self, *, id: str, version: int, context: Any) -> Any:  # noqa: A002 - the schema's
         name = self._prefix + id
         self._check_write(name)
-        if (shared := self._store.shared(name)) is not None:
+        if (shared := self._store.shared_names_for(name)) is not None:
             return {"deleted": await shared.delete(name, version)}
         deleted = self._store.table.delete(name, version)
         if deleted:

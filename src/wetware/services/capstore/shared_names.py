@@ -9,21 +9,21 @@ if TYPE_CHECKING:
     from wetware.base.quota import Quota
     from wetware.capnp.client import Client
 
-__all__ = ["SHARED", "Elsewhere", "SharedNames", "is_shared"]
+__all__ = ["SHARED_PREFIX", "RemoteLocation", "SharedNames", "is_shared"]
 
-SHARED: Final = "cluster/"
+SHARED_PREFIX: Final = "cluster/"
 """The prefix of cluster-wide names."""
 
 
-_SHARED_NAME: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED}")
+_SHARED_NAME: Final = re.compile(rf"(tenants/\w{{46,}}/)?{SHARED_PREFIX}")
 
 
 def is_shared(name: str) -> bool:
-    """Return True if a name is cluster-wide: it starts with `SHARED`, optionally after a tenant's prefix."""
+    """Return True for a cluster-wide name: it starts with `SHARED_PREFIX`, after any tenant prefix."""
     return _SHARED_NAME.match(name) is not None
 
 
-class Elsewhere(NamedTuple):
+class RemoteLocation(NamedTuple):
     """The location of a capability that another node holds.
 
     Attributes:
@@ -42,7 +42,7 @@ class SharedNames(Protocol):
         """Publish a capability to the cluster, and return the entry's version.
 
         Args:
-            name: the name, which starts with `SHARED`.
+            name: the name, which starts with `SHARED_PREFIX`.
             capability: the capability, which this node holds.
             quota: the quota of the account that sets it.
             expected: the version that the entry must have, or 0 if it must be missing or lost. On a mismatch,
@@ -55,7 +55,7 @@ class SharedNames(Protocol):
     async def refresh(self, prefix: str) -> None:
         """Bring the entries whose names start with `prefix` up to date."""
 
-    async def fetch(self, place: Elsewhere) -> Client:
+    async def fetch(self, place: RemoteLocation) -> Client:
         """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
 
     def changed(self, name: str) -> None:

@@ -28,7 +28,7 @@ from wetware.capnp.wire.reader import StructReader
 from wetware.errors import ClosedError, LocalError, WetwareError
 from wetware.schema.channel_capnp import Chan, Channels, Selectable
 from wetware.services.channels.receiving import Receiver
-from wetware.services.channels.server import CHANNELS, CLOSED, new_channel
+from wetware.services.channels.server import CHANNELS, CLOSED_MESSAGE, new_channel
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -110,13 +110,13 @@ class Channel(Generic[T]):
         """
         if self._receiver is None and not self._uses_basic_receive:
             try:
-                self._receiver = await Receiver.at(self.capability)
+                self._receiver = await Receiver.attach(self.capability)
             except (UnimplementedError, FailedError):
                 self._uses_basic_receive = True  # a Go middleware channel, or one behind a membrane
         if self._receiver is not None:
             value = await self._receiver.next(self._read)
             if value is None:
-                raise ChannelClosedError(CLOSED)
+                raise ChannelClosedError(CLOSED_MESSAGE)
             return cast("T", value[0])
         return await self._take()
 
@@ -132,7 +132,7 @@ class Channel(Generic[T]):
             raise
         else:
             if not answer.open:
-                raise ChannelClosedError(CLOSED)
+                raise ChannelClosedError(CLOSED_MESSAGE)
             value = self._read(answer.value)
             answer.delivery.accept()
             return value

@@ -43,7 +43,7 @@ class Receiver:
         self._accepted: list[int] = []
 
     @classmethod
-    async def at(cls, channel: Client) -> Receiver:
+    async def attach(cls, channel: Client) -> Receiver:
         """Create a receiver for a channel. Raises `UnimplementedError` if its host does not support that."""
         return cls((await Receivable(hook_of(channel)).receiving()).receiving)
 
@@ -61,7 +61,7 @@ class Receiver:
             raise
         # Defer the acknowledgement, so that it can ride on the next request of the task that gets this value.
         if not self._accepted:
-            self._turns.soon(self._settle)
+            self._turns.call_soon(self._settle)
         self._accepted.append(number)
         return (value,)
 

@@ -38,7 +38,15 @@ from wetware.schema.channel_capnp import (
     SendCloser_Server,
     Sender_Server,
 )
-from wetware.services.channels.core.channel import BYTES, CALLS, Case, Channel, Operation, start, withdraw
+from wetware.services.channels.core.channel import (
+    BLOCKED_CALLS_QUOTA,
+    BYTES_QUOTA,
+    Case,
+    Channel,
+    Operation,
+    start,
+    withdraw,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -57,11 +65,11 @@ CHANNELS: Final = "channels"
 """The name of the channel factory in sessions, and of its grant in policies."""
 
 _CHANNEL_QUOTA: Final = "channels"
-_NODE_LIMITS: Final = {_CHANNEL_QUOTA: 16_384, CALLS: 65_536, BYTES: 256 << 20}
-_ACCOUNT_LIMITS: Final = {_CHANNEL_QUOTA: 1024, CALLS: 8192, BYTES: 32 << 20}
+_NODE_LIMITS: Final = {_CHANNEL_QUOTA: 16_384, BLOCKED_CALLS_QUOTA: 65_536, BYTES_QUOTA: 256 << 20}
+_ACCOUNT_LIMITS: Final = {_CHANNEL_QUOTA: 1024, BLOCKED_CALLS_QUOTA: 8192, BYTES_QUOTA: 32 << 20}
 MAX_CAPACITY: Final = 1 << 20
 MAX_CASES: Final = 256
-CLOSED: Final = "the channel is closed"
+CLOSED_MESSAGE: Final = "the channel is closed"
 
 
 class NodeChannels(Generic[K]):
@@ -76,9 +84,9 @@ class NodeChannels(Generic[K]):
         self._factories: weakref.WeakSet[ChannelsServer] = weakref.WeakSet()
         self._channel_owners: weakref.WeakKeyDictionary[_SharedChannel, object] = weakref.WeakKeyDictionary()
 
-    def maker(self, account: K) -> ChannelsServer:
+    def factory_for(self, account: K) -> ChannelsServer:
         """Return the capability with which an account creates channels."""
-        maker = ChannelsServer(account, self.quotas.of(account), self._channel_owners)
+        maker = ChannelsServer(account, self.quotas.for_account(account), self._channel_owners)
         self._factories.add(maker)
         return maker
 
@@ -89,7 +97,7 @@ class NodeChannels(Generic[K]):
                 maker.revoked = why
         for host, owner in list(self._channel_owners.items()):
             if owner == account:
-                resolve_outcomes(host.channel.no_receivers())
+                resolve_outcomes(host.channel.on_receivers_gone())
 
 
 class ChannelsServer(Channels_Server):
@@ -137,7 +145,7 @@ def new_channel(capacity: int = 0, quota: Quota | None = None) -> ChanHandle:
             allowed=MAX_CAPACITY,
         )
     quota = Quota(_ACCOUNT_LIMITS) if quota is None else quota
-    quota.take(_CHANNEL_QUOTA)
+    quota.acquire(_CHANNEL_QUOTA)
     return ChanHandle(_SharedChannel(Channel(capacity, quota), quota))
 
 
@@ -152,14 +160,14 @@ class _SharedChannel:
         self.receivers = 0
         self._quota = quota
 
-    def held(self, *, sends: int, receives: int) -> None:
+    def adjust_refcounts(self, *, sends: int, receives: int) -> None:
         """Adjust the reference counts of the sending (or closing) handles and of the receiving handles."""
         self.senders += sends
         self.receivers += receives
         if sends < 0 and not self.senders:
-            resolve_outcomes(self.channel.no_senders())
+            resolve_outcomes(self.channel.on_senders_gone())
         if receives < 0 and not self.receivers:
-            resolve_outcomes(self.channel.no_receivers())
+            resolve_outcomes(self.channel.on_receivers_gone())
         if not self.senders and not self.receivers:
             self._quota.add(_CHANNEL_QUOTA, -1)
 
@@ -170,7 +178,7 @@ def resolve_outcomes(outcomes: Sequence[Outcome]) -> None:
         if not outcome.operation.answer.done():
             outcome.operation.answer.set_result(outcome)
         elif outcome.item is not None:  # the call was cancelled in this loop iteration
-            resolve_outcomes(outcome.item.channel.give_back(outcome.item))
+            resolve_outcomes(outcome.item.channel.requeue(outcome.item))
 
 
 def _own_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
@@ -209,7 +217,7 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
         except asyncio.CancelledError:
             resolve_outcomes(withdraw(operation))
             if answer.done() and not answer.cancelled() and (item := answer.result().item) is not None:
-                resolve_outcomes(item.channel.give_back(item))
+                resolve_outcomes(item.channel.requeue(item))
             raise
     if outcome.how == "abandoned":
         ends = "send to it" if outcome.case.value is None else "receive from it"
@@ -217,7 +225,7 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
             f"the channel's other end is gone: nobody else holds a handle that can {ends}"
         )
     if outcome.how == "closed" and outcome.case.value is not None:
-        raise FailedError(f"{CLOSED}: cannot send")
+        raise FailedError(f"{CLOSED_MESSAGE}: cannot send")
     return outcome
 
 
@@ -243,11 +251,11 @@ class _Delivery(Delivery_Server):
         resolve_outcomes(self._item.channel.accept(self._item))
 
     async def reject(self, *, context: Any) -> Any:
-        resolve_outcomes(self._item.channel.give_back(self._item))
+        resolve_outcomes(self._item.channel.requeue(self._item))
 
     def released(self) -> None:
         """Called when the receiver has released the delivery, or is gone."""
-        resolve_outcomes(self._item.channel.give_back(self._item))
+        resolve_outcomes(self._item.channel.requeue(self._item))
 
 
 class _ReceivingServer(Receiving_Server):
@@ -267,7 +275,7 @@ class _ReceivingServer(Receiving_Server):
         if item is None:
             return {}
         if number in self._items:  # two concurrent calls have chosen the same number
-            resolve_outcomes(self._channel.give_back(item))
+            resolve_outcomes(self._channel.requeue(item))
             raise LocalError(f"the receive number {number} is in use by a concurrent call")
         self._items[number] = item
         return item.value
@@ -276,7 +284,7 @@ class _ReceivingServer(Receiving_Server):
         self._accept(accepted)
         for number in rejected:
             if (item := self._items.pop(number, None)) is not None:
-                resolve_outcomes(self._channel.give_back(item))
+                resolve_outcomes(self._channel.requeue(item))
 
     def _accept(self, numbers: Sequence[int]) -> None:
         for number in numbers:
@@ -287,7 +295,7 @@ class _ReceivingServer(Receiving_Server):
         """Put back all unacknowledged values, because the receiver is gone."""
         items, self._items = self._items, {}
         for item in items.values():
-            resolve_outcomes(self._channel.give_back(item))
+            resolve_outcomes(self._channel.requeue(item))
 
 
 async def _wait_resolved(capability: Client) -> None:
@@ -345,7 +353,7 @@ class _ReceiveMixin(_SelectMixin):
     async def recv(self, *, context: Any) -> Any:
         outcome = await run(Case(self.host.channel))
         if outcome.item is None:
-            raise FailedError(CLOSED)
+            raise FailedError(CLOSED_MESSAGE)
         resolve_outcomes(outcome.item.channel.accept(outcome.item))
         return {"value": outcome.item.value.value}
 
@@ -377,7 +385,7 @@ class _Handle:
 
     def _adjust_refcount(self, sign: int) -> None:
         sends = not self.rights.isdisjoint({"send", "close"})
-        self.host.held(sends=sign * sends, receives=sign * ("receive" in self.rights))
+        self.host.adjust_refcounts(sends=sign * sends, receives=sign * ("receive" in self.rights))
 
     def released(self) -> None:
         """Called when the last reference to this handle is gone."""

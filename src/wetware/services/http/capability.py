@@ -19,7 +19,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.allowance import Allowance
+from wetware.base.allowance import UsageLimiter
 from wetware.errors import LimitError, LocalError, WetwareError
 from wetware.schema.http_capnp import Requester_Server
 from wetware.services.http.core.requests import METHODS, Request, Secrets, checked_methods
@@ -184,7 +184,7 @@ class Http(RequesterServer):
         self.granted = granted = AllowList(tuple(Destination.parse(host, PORTS.values()) for host in hosts))
         added = Secrets(secrets or {})
         added.check(granted)
-        allowance = Allowance(requests, "requests")
+        allowance = UsageLimiter(requests, "requests")
         scope = Scope(granted)
         self._cached_sender: Sender | None = None
 
@@ -206,7 +206,7 @@ class Http(RequesterServer):
     def released(self) -> None:
         """Close the connections once they are idle. Called when the capability has no holders left."""
         if self._cached_sender is not None:
-            self._cached_sender.rest()
+            self._cached_sender.close_when_idle()
 
 
 class _RevocableRequester(RequesterServer):

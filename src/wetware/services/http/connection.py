@@ -125,7 +125,7 @@ class Connection(asyncio.Protocol):
         response = self.response
         return self.is_open and response.complete and response.persistent and not response.size
 
-    def cut(self) -> None:
+    def abort(self) -> None:
         """Abort the connection."""
         self.is_open = False
         self.response.close()
@@ -134,7 +134,7 @@ class Connection(asyncio.Protocol):
 
     def _fail(self, error: WetwareError) -> None:
         self._error = self._error or error
-        self.cut()
+        self.abort()
         self._wake_reader()
 
     def _wake_reader(self) -> None:
@@ -151,7 +151,7 @@ class Connection(asyncio.Protocol):
         """See `asyncio.Protocol`."""
         response = self.response
         if not self.used or (response.complete and not response.size):
-            self.cut()  # unsolicited data could be mistaken for the next response
+            self.abort()  # unsolicited data could be mistaken for the next response
             return
         try:
             response.feed(data)

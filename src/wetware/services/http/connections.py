@@ -74,8 +74,8 @@ class Pool:
         # values are origins; least recently used first
         self._idle: dict[Connection, tuple[str, str, int]] = {}
 
-    async def take(self, url: Url, *, fresh: bool = False) -> Connection:
-        """Acquire a connection for one request. Release it with `give_back`.
+    async def acquire(self, url: Url, *, fresh: bool = False) -> Connection:
+        """Acquire a connection for one request. Release it with `release`.
 
         Args:
             url: the URL of the request.
@@ -93,7 +93,7 @@ class Pool:
             self._slots.release()
             raise
 
-    def give_back(self, connection: Connection, url: Url) -> None:
+    def release(self, connection: Connection, url: Url) -> None:
         """Return a connection to the pool, or close it if it cannot be reused."""
         if connection.is_reusable:
             connection.idle_since = asyncio.get_running_loop().time()
@@ -156,7 +156,7 @@ class Pool:
 
     def _close(self, connection: Connection) -> None:
         self._open_count -= 1
-        connection.cut()
+        connection.abort()
 
     def close(self) -> None:
         """Close the idle connections."""

@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, InternalError, LimitError, LocalError, WetwareError
+from wetware.services.http.core.decompression import Gunzip
 from wetware.services.http.core.requests import (
     IDEMPOTENT_METHODS,
     body_length,
@@ -27,7 +28,6 @@ from wetware.services.http.core.requests import (
     redirect_request,
     request_head,
 )
-from wetware.services.http.core.unpacking import Gunzip
 from wetware.services.http.core.values import as_text
 from wetware.services.outbound.byte_source import ByteBuffer
 
@@ -164,7 +164,7 @@ class Exchange:
         is_repeatable = request.method in IDEMPOTENT_METHODS and not request.streamed
         again = False
         while True:
-            connection = await self._pool.take(request.url, fresh=again)
+            connection = await self._pool.acquire(request.url, fresh=again)
             again = connection.used > 0 and is_repeatable and not again
             try:
                 connection.send(head + request.body, has_body=request.method != "HEAD")
@@ -180,7 +180,7 @@ class Exchange:
                 if connection.response.status or not again:
                     raise
             finally:
-                self._pool.give_back(connection, request.url)
+                self._pool.release(connection, request.url)
 
     async def _deliver_response(
         self, connection: Connection, request: Request, redirects: int, *, unpacks: bool

@@ -11,7 +11,7 @@ from wetware.services.http.exchange import Exchange, RequestLimits, body_too_lar
 if TYPE_CHECKING:
     import ssl
 
-    from wetware.base.allowance import Allowance
+    from wetware.base.allowance import UsageLimiter
     from wetware.schema.tcp_capnp import ByteSource
     from wetware.services.http.core.requests import Request
     from wetware.services.http.permission import Permission
@@ -45,7 +45,7 @@ class Sender:
         connections: int,
         dialer: Dialer,
         tls: ssl.SSLContext | None,
-        allowance: Allowance,
+        allowance: UsageLimiter,
     ) -> None:
         self._allowance = allowance
         self._pool = Pool(dialer, scope.find, connections, tls)
@@ -87,23 +87,23 @@ class Sender:
                 allowed=MAX_PENDING_REQUESTS,
             )
         permission.check(request)  # fail now, rather than after waiting for a connection
-        self._allowance.take()
+        self._allowance.consume()
         if 0 < seconds < bounds.seconds:
             bounds = RequestLimits(seconds, bounds.sent, bounds.received)
 
         def ended(exchange: Exchange) -> None:
             self._exchanges.discard(exchange)
-            permission.scope.closed(exchange.cancel)
+            permission.scope.untrack_connection(exchange.cancel)
             if self._close_when_idle:
-                self.rest()
+                self.close_when_idle()
 
         self._close_when_idle = False
         exchange = Exchange(self._pool, request, permission.check, redirects, bounds, source, ended)
         self._exchanges.add(exchange)
-        permission.scope.opened(exchange.cancel)
+        permission.scope.track_connection(exchange.cancel)
         return exchange
 
-    def rest(self) -> None:
+    def close_when_idle(self) -> None:
         """Close the connections as soon as no request is in progress."""
         self._close_when_idle = True
         if not self._exchanges:

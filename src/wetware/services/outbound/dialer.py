@@ -60,7 +60,7 @@ async def _connect(address: str, port: int) -> socket.socket:
     return opened
 
 
-def _is_own(address: Address) -> bool:
+def _is_local_address(address: Address) -> bool:
     """Return whether an address belongs to this machine.
 
     Nothing is sent: connecting a UDP socket only selects a source address, which for a local destination is
@@ -97,7 +97,7 @@ class Dialer:
         self,
         resolve: Resolve = _resolve,
         connect: Connect = _connect,
-        is_own: Callable[[Address], bool] = _is_own,
+        is_own: Callable[[Address], bool] = _is_local_address,
     ) -> None:
         self._resolve = resolve
         self._connect = connect

@@ -96,7 +96,7 @@ class AccountNetwork(Generic[K]):
         self._granted: dict[str, Any] = {**with_network(None, http, tcp), **others}
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
 
-    def makers(self) -> dict[str, Callable[[K], Server]]:
+    def factories(self) -> dict[str, Callable[[K], Server]]:
         """Return a factory for each capability name, which creates that capability for an account."""
         return {name: partial(self._lend, server) for name, server in self._granted.items()}
 

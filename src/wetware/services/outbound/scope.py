@@ -80,17 +80,17 @@ class Scope:
         if self._parent is not None:
             self._parent.check()
 
-    def opened(self, close: Callable[[], object]) -> None:
+    def track_connection(self, close: Callable[[], object]) -> None:
         """Register a function that closes a connection when the scope is revoked."""
         self._close_callbacks.add(close)
         if self._parent is not None:
-            self._parent.opened(close)
+            self._parent.track_connection(close)
 
-    def closed(self, close: Callable[[], object]) -> None:
+    def untrack_connection(self, close: Callable[[], object]) -> None:
         """Unregister the close function of a connection that has already ended."""
         self._close_callbacks.discard(close)
         if self._parent is not None:
-            self._parent.closed(close)
+            self._parent.untrack_connection(close)
 
     def revoke(self, why: str = "the capability was revoked") -> None:
         """Refuse all further connections, and close the open ones."""

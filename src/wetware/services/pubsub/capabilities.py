@@ -26,7 +26,7 @@ from wetware.capnp.rpc.exceptions import FailedError, UnimplementedError
 from wetware.capnp.rpc.stream import drained, set_window
 from wetware.schema.pubsub_capnp import Router_Server, Topic_Server
 from wetware.services.pubsub.core.subscriber_queue import Mailbox
-from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, Hold, Topics
+from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, TopicRef, Topics
 from wetware.services.pubsub.packed_messages import pack_messages, unpack_messages
 
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ class PubSub:
 
     def router(self, account: PeerId) -> RouterServer:
         """Return a router for an account."""
-        holder = _AccountState(account, self.quotas.of(account))
+        holder = _AccountState(account, self.quotas.for_account(account))
         self._holders.add(holder)
         return RouterServer(self, holder)
 
@@ -88,14 +88,14 @@ class PubSub:
         if self.changed is not None:
             self.changed()
 
-    async def told(self) -> None:
+    async def wait_announced(self) -> None:
         """Wait, for at most one second, until the other nodes have learned of this node's subscriptions."""
         if self.spread is not None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(ANNOUNCE_WAIT_SECONDS):
                     await self.spread()
 
-    def publish(self, hold: Hold, messages: Sequence[bytes]) -> None:
+    def publish(self, hold: TopicRef, messages: Sequence[bytes]) -> None:
         """Publish messages to the local subscribers, and to the nodes that subscribe to the topic."""
         if self.topics.publish(hold.topic, messages) and self.send is not None:
             self.send()
@@ -157,7 +157,7 @@ class Subscription:
         self._not_empty = some
         self._holder = holder
 
-    async def some(self) -> None:
+    async def wait_for_message(self) -> None:
         """Wait until the mailbox is not empty. Raises `FailedError` if the account was revoked."""
         if self.mailbox.is_empty and not self._holder.revoked:
             self._not_empty.clear()
@@ -187,7 +187,7 @@ class TopicServer(Topic_Server):
 
     SERIAL_STREAMS = False  # otherwise one rejected message would fail all later ones
 
-    def __init__(self, pubsub: PubSub, holder: _AccountState, hold: Hold) -> None:
+    def __init__(self, pubsub: PubSub, holder: _AccountState, hold: TopicRef) -> None:
         self._pubsub = pubsub
         self._holder = holder
         self._hold = hold
@@ -198,38 +198,38 @@ class TopicServer(Topic_Server):
         self._hold.release()
 
     # --- for callers in this process ---
-    def publish_here(self, messages: Sequence[bytes]) -> None:
+    def publish_locally(self, messages: Sequence[bytes]) -> None:
         """Publish without RPC. Raises `LimitError`, or `FailedError` if the account was revoked."""
         self._holder.check()
         self._pubsub.publish(self._hold, messages)
 
     def subscription(self, buffer: int) -> contextlib.AbstractContextManager[Subscription]:
-        """Subscribe with a buffer of `buffer` messages. Raises the same errors as `publish_here`."""
+        """Subscribe with a buffer of `buffer` messages. Raises the same errors as `publish_locally`."""
         return self._pubsub.subscription(self._name, buffer, self._holder)
 
-    async def told(self) -> None:
+    async def wait_announced(self) -> None:
         """Wait, for at most one second, until the other nodes have learned of this node's subscription."""
-        await self._pubsub.told()
+        await self._pubsub.wait_announced()
 
     # --- pubsub.capnp ---
     async def name(self, *, context: Any) -> Any:
         return {"name": self._name}
 
     async def publish(self, *, msg: Any, context: Any) -> Any:
-        self.publish_here((bytes(msg),))
+        self.publish_locally((bytes(msg),))
 
     async def publish_all(self, *, messages: Any, context: Any) -> Any:
-        self.publish_here(tuple(map(bytes, messages)))
+        self.publish_locally(tuple(map(bytes, messages)))
 
     async def publish_row(self, *, sizes: Any, contents: Any, context: Any) -> Any:
-        self.publish_here(unpack_messages(sizes, bytes(contents), BATCH_MESSAGES))
+        self.publish_locally(unpack_messages(sizes, bytes(contents), BATCH_MESSAGES))
 
     async def subscribe(self, *, consumer: Topic_Consumer, buf: int, context: Any) -> Any:
         set_window(consumer, CONSUMER_WINDOW_BYTES)
         reports_losses = True
         with self.subscription(buf) as subscription:
             while True:
-                await subscription.some()
+                await subscription.wait_for_message()
                 lost, messages = subscription.mailbox.take(1)
                 if lost and reports_losses:
                     reports_losses = await _report_lost(consumer, lost)
@@ -241,11 +241,11 @@ class TopicServer(Topic_Server):
 
     async def follow(self, *, reader: Topic_Reader, buffer: int, context: Any) -> Any:
         with self.subscription(buffer) as subscription:
-            await self._pubsub.told()
+            await self._pubsub.wait_announced()
             await reader.take(messages=[], lost=0)
             rows = True
             while True:
-                await subscription.some()
+                await subscription.wait_for_message()
                 lost, messages = subscription.mailbox.take(BATCH_MESSAGES, BATCH_BYTES)
                 if rows and len({message.node for message in messages}) == 1:
                     rows = await _send_packed_batch(reader, messages, lost)

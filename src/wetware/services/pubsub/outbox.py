@@ -16,7 +16,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.capnp.client import hook_of
-from wetware.capnp.hooks import AT_ONCE, NO_PIPELINING
+from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.schema.relay_capnp import (
     Relay_Receiver,
     Relay_Receiver_DeliverParams,
@@ -61,7 +61,7 @@ class Delivery:
         self._packed_params: Content | None = None
         self._signed_params: Content | None = None
 
-    def row(self) -> Content:
+    def packed_params(self) -> Content:
         """Return the parameters for `deliverRow`."""
         if self._packed_params is None:
             batch = self._batch
@@ -72,7 +72,7 @@ class Delivery:
             self._packed_params = made._m  # noqa: SLF001 - the root of its message
         return self._packed_params
 
-    def signed(self) -> Content:
+    def signed_params(self) -> Content:
         """Return the parameters for `deliver`."""
         if self._signed_params is None:
             payload, signature = encode_batch(self._key, self._batch)
@@ -83,7 +83,7 @@ class Delivery:
 class OutboxOwner(Protocol):
     """The callbacks through which an outbox reports acknowledgements and failures to its owner."""
 
-    def answered(self) -> None:
+    def on_acknowledged(self) -> None:
         """Handle a node's acknowledgement of a batch."""
 
     def lost(self, outbox: Outbox) -> None:
@@ -128,7 +128,7 @@ class Outbox:
         """Whether so many batches are unacknowledged that the next batch may be delayed."""
         return len(self._in_flight) >= BUSY_IN_FLIGHT
 
-    def direct(self, receiver: Relay_Receiver, *, rows: bool) -> None:
+    def set_receiver(self, receiver: Relay_Receiver, *, rows: bool) -> None:
         """Send to this receiver from now on. `rows` says whether it supports `deliverRow`."""
         hook = hook_of(receiver)
         if hook is not self._receiver:
@@ -158,15 +158,15 @@ class Outbox:
             delivery = self._waiting.popleft()
             self._bytes -= delivery.size
             method, content = (
-                (_DELIVER_PACKED_METHOD_ID, delivery.row())
+                (_DELIVER_PACKED_METHOD_ID, delivery.packed_params())
                 if self._supports_packed
-                else (_DELIVER_METHOD_ID, delivery.signed())
+                else (_DELIVER_METHOD_ID, delivery.signed_params())
             )
-            answer = receiver.send(Relay_Receiver._id, method, content, NO_PIPELINING | AT_ONCE)  # noqa: SLF001
+            answer = receiver.send(Relay_Receiver._id, method, content, NO_PIPELINING | FLUSH_IMMEDIATELY)  # noqa: SLF001
             self._in_flight.add(answer)
-            answer.listen(self._answered)
+            answer.listen(self._on_response)
 
-    def _answered(self, answer: Answer) -> None:
+    def _on_response(self, answer: Answer) -> None:
         if answer not in self._in_flight:
             return  # the batch was sent to an earlier receiver
         self._in_flight.remove(answer)
@@ -177,7 +177,7 @@ class Outbox:
         self._pump()
         if self._topics_with_drops and not self._in_flight:
             self._catch_up()
-        self._owner.answered()
+        self._owner.on_acknowledged()
 
     def _catch_up(self) -> None:
         """Send the latest sequence numbers of the topics whose last batches were dropped.

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.runner import Runner
-from wetware.capnp.rpc.stream import drained, room_for
+from wetware.capnp.rpc.stream import drained, window_waiter
 from wetware.schema.pubsub_capnp import Topic as TopicClient
 from wetware.services.pubsub.capabilities import TopicServer
 from wetware.services.pubsub.core.topics import BATCH_BYTES, BATCH_MESSAGES, check_sizes
@@ -106,7 +106,7 @@ class Publisher:
         self._agenda = runner.agenda
         self._capability = capability
         self._local_server = local_topic_server(capability)
-        self._send_capacity = room_for(capability)
+        self._send_capacity = window_waiter(capability)
         self._bytes_since_yield = 0
         turn = _pending_by_runner.get(runner)
         if turn is None:
@@ -119,14 +119,14 @@ class Publisher:
         hook = self._capability._hook  # noqa: SLF001 - None once the capability was released
         if self._local_server is not None and hook is not None and not self._agenda.due:
             # If calls were queued in the agenda, this message would overtake earlier ones.
-            self._local_server.publish_here(messages)
+            self._local_server.publish_locally(messages)
             self._bytes_since_yield += sum(map(len, messages)) + _OVERHEAD_BYTES * len(messages)
             if self._bytes_since_yield >= YIELD_AFTER_BYTES:
                 self._bytes_since_yield = 0
                 await asyncio.sleep(0)
             return
         if hook is None:
-            room_for(self._capability)  # raises the usual error for a released capability
+            window_waiter(self._capability)  # raises the usual error for a released capability
             return
         self._pending.put(hook, messages)
         await self._send_capacity

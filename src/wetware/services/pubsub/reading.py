@@ -20,11 +20,11 @@ from wetware.services.pubsub.packed_messages import unpack_messages
 if TYPE_CHECKING:
     from wetware.services.pubsub.capabilities import Subscription
 
-__all__ = ["MailboxReader", "Received", "RemoteReader"]
+__all__ = ["MailboxReader", "ReceivedMessage", "RemoteReader"]
 
 
 @dataclass(frozen=True, slots=True)
-class Received:
+class ReceivedMessage:
     """A published message, as a subscriber receives it.
 
     Attributes:
@@ -52,23 +52,23 @@ class MailboxReader:
         """The total number of lost messages."""
         return self._subscription.mailbox.dropped
 
-    async def next(self) -> Received:
+    async def next(self) -> ReceivedMessage:
         """Wait for the next message and return it."""
-        return (await self._some(1))[0]
+        return (await self._wait_for_messages(1))[0]
 
-    async def batch(self) -> list[Received]:
+    async def batch(self) -> list[ReceivedMessage]:
         """Wait for at least one message, and return a batch of the available messages."""
-        return await self._some(BATCH_MESSAGES)
+        return await self._wait_for_messages(BATCH_MESSAGES)
 
-    async def _some(self, count: int) -> list[Received]:
+    async def _wait_for_messages(self, count: int) -> list[ReceivedMessage]:
         while True:
-            await self._subscription.some()
+            await self._subscription.wait_for_message()
             lost, messages = self._subscription.mailbox.take(count, BATCH_BYTES)
             self._gap += lost
             if messages:
-                received = [Received(content, node) for node, content in messages]
+                received = [ReceivedMessage(content, node) for node, content in messages]
                 if self._gap:
-                    received[0] = Received(messages[0].content, messages[0].node, self._gap)
+                    received[0] = ReceivedMessage(messages[0].content, messages[0].node, self._gap)
                     self._gap = 0
                 return received
 
@@ -79,7 +79,7 @@ class RemoteReader(Topic_Reader_Server):
     def __init__(self) -> None:
         self.begun: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.lost = 0
-        self._buffered: deque[Received] = deque()
+        self._buffered: deque[ReceivedMessage] = deque()
         self._gap = 0
         self._some = asyncio.Event()
         self._drained = asyncio.Event()
@@ -99,14 +99,14 @@ class RemoteReader(Topic_Reader_Server):
         self.lost += lost
         self._gap += lost
         for node, content in messages:
-            self._buffered.append(Received(content, node, self._gap))
+            self._buffered.append(ReceivedMessage(content, node, self._gap))
             self._gap = 0
         if self._buffered:
             self._some.set()
             self._drained.clear()
             await self._drained.wait()
 
-    async def next(self) -> Received:
+    async def next(self) -> ReceivedMessage:
         while not self._buffered:
             await self._wait()
         message = self._buffered.popleft()
@@ -114,7 +114,7 @@ class RemoteReader(Topic_Reader_Server):
             self._drained.set()
         return message
 
-    async def batch(self) -> list[Received]:
+    async def batch(self) -> list[ReceivedMessage]:
         while not self._buffered:
             await self._wait()
         messages = list(self._buffered)

@@ -91,7 +91,7 @@ class Relays:
         """Attach the relay to the node's topics, and announce them to the other nodes."""
         self._pubsub.changed = self._changed
         self._pubsub.send = self._send
-        self._pubsub.spread = self._spread
+        self._pubsub.spread = self._wait_announced
         self._expiry_task = self._loop.create_task(self._expire_subscriptions(), name="relay upkeep")
         self._changed()
 
@@ -117,24 +117,24 @@ class Relays:
         if self._topics.wanted:
             self._start_announcers()
         for announcer in self._announcers.values():
-            announcer.news()
+            announcer.request_announcement()
 
     def _start_announcers(self) -> None:
         for peer in self._cluster_peers.others():
             if peer not in self._announcers:
                 self._announcers[peer] = _Announcer(self, peer)
 
-    async def _spread(self) -> None:
+    async def _wait_announced(self) -> None:
         """Wait until the other nodes have learned of this node's current subscriptions."""
         self._start_announcers()
         await asyncio.gather(*(announcer.told.wait() for announcer in list(self._announcers.values())))
 
-    def joined(self, peer: PeerId) -> None:
+    def on_peer_joined(self, peer: PeerId) -> None:
         """Start announcing this node's topics to a node that has joined the cluster."""
         if self._topics.wanted and peer not in self._announcers and not self._closed:
             self._announcers[peer] = _Announcer(self, peer)
 
-    def gone(self, peer: PeerId) -> None:
+    def on_peer_left(self, peer: PeerId) -> None:
         """Forget a node that has left the cluster."""
         announcer = self._announcers.pop(peer, None)
         if announcer is not None:
@@ -146,7 +146,7 @@ class Relays:
         """Announce the topics again to a node whose connection was lost, since it may still be alive."""
         announcer = self._announcers.get(peer)
         if announcer is not None:
-            announcer.news()
+            announcer.request_announcement()
 
     async def _expire_subscriptions(self) -> None:
         while True:
@@ -155,19 +155,21 @@ class Relays:
                 self._forget(peer)
 
     # --- other nodes' subscriptions ---
-    def heard(self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver, *, rows: bool) -> None:
+    def on_peer_subscriptions(
+        self, peer: PeerId, names: Sequence[str], receiver: Relay_Receiver, *, rows: bool
+    ) -> None:
         """Record the topics that another node subscribes to, and the receiver for their messages."""
         if peer not in self._cluster_peers.others():
             raise FailedError("only nodes of this cluster can subscribe through the relay")
         if not receiver:
             raise BatchError("the receiver cannot be null")
-        self._topics.wants(peer, names, self._loop.time())
+        self._topics.set_peer_subscriptions(peer, names, self._loop.time())
         outbox = self._outboxes.get(peer)
         if not names:
             return
         if outbox is None:
             outbox = self._outboxes[peer] = Outbox(self, peer)
-        outbox.direct(receiver, rows=rows)
+        outbox.set_receiver(receiver, rows=rows)
 
     def _forget(self, peer: PeerId) -> None:
         self._topics.forget(peer)
@@ -207,7 +209,7 @@ class Relays:
                 if outbox is not None:
                     outbox.put(delivery)
 
-    def answered(self) -> None:
+    def on_acknowledged(self) -> None:
         """Flush the batched messages now, because a node has acknowledged a batch and has capacity."""
         if self._flush_delayed and self._flush is not None:
             self._flush.cancel()
@@ -246,7 +248,7 @@ class _Announcer:
         self.told = asyncio.Event()
         self.task = relays._loop.create_task(self._run(), name=f"wants of {peer}")  # noqa: SLF001 - a part of it
 
-    def news(self) -> None:
+    def request_announcement(self) -> None:
         """Announce again, because the topics have changed or the node may have forgotten them."""
         self.told.clear()
         self._topics_changed.set()
@@ -287,4 +289,4 @@ class RelayServer(Relay_Server):
     ) -> Any:
         if len(topics) > 1 << 16:
             raise LimitError("too many topics in one announcement", limit="topics")
-        self._relays.heard(self._peer, list(topics), receiver, rows=rows)
+        self._relays.on_peer_subscriptions(self._peer, list(topics), receiver, rows=rows)

@@ -28,7 +28,7 @@ from wetware.errors import LocalError
 from wetware.schema.pubsub_capnp import Router
 from wetware.services.pubsub.core.topics import check_name
 from wetware.services.pubsub.publishing import Publisher, local_topic_server
-from wetware.services.pubsub.reading import MailboxReader, Received, RemoteReader
+from wetware.services.pubsub.reading import MailboxReader, ReceivedMessage, RemoteReader
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from wetware.schema.core_capnp import Session
     from wetware.schema.pubsub_capnp import Topic as TopicClient
 
-__all__ = ["Received", "Subscription", "Topic", "join", "router_of"]
+__all__ = ["ReceivedMessage", "Subscription", "Topic", "join", "router_of"]
 
 
 def router_of(session: Session) -> Router:
@@ -93,7 +93,7 @@ class Topic:
         """
         if (here := local_topic_server(self.capability)) is not None:
             with here.subscription(buffer) as subscription:
-                await here.told()
+                await here.wait_announced()
                 yield Subscription(MailboxReader(subscription))
             return
         reader = RemoteReader()
@@ -109,7 +109,7 @@ class Topic:
 
 
 class Subscription:
-    """The messages of a topic, as an asynchronous iterator of `Received`."""
+    """The messages of a topic, as an asynchronous iterator of `ReceivedMessage`."""
 
     __slots__ = ("_reader",)
 
@@ -124,9 +124,9 @@ class Subscription:
     def __aiter__(self) -> Subscription:
         return self
 
-    async def __anext__(self) -> Received:
+    async def __anext__(self) -> ReceivedMessage:
         return await self._reader.next()
 
-    async def batch(self) -> list[Received]:
+    async def batch(self) -> list[ReceivedMessage]:
         """Wait for at least one message, and return a batch of the available messages."""
         return await self._reader.batch()

@@ -55,14 +55,14 @@ class TcpConnection(Connection_Server):
         self._closed = False
         self._ended = False
         counted.add(self)
-        scope.opened(self.close)
+        scope.track_connection(self.close)
 
     def close(self) -> None:
         """Close the connection immediately."""
         if not self._closed:
             self._closed = True
             self._open_connections.discard(self)
-            self._scope.closed(self.close)
+            self._scope.untrack_connection(self.close)
             self._writer.close()
 
     released = close
@@ -216,4 +216,4 @@ class Tcp(DialerServer):
 
 
 def _single_destination(entries: Sequence[Destination]) -> tuple[str, int] | None:
-    return entries[0].only if len(entries) == 1 else None
+    return entries[0].single_endpoint if len(entries) == 1 else None

@@ -83,4 +83,4 @@ def _ignore_byte_count(_size: int) -> None:
 
 
 def _do_nothing() -> None:
-    """Do nothing. Replaces `stir` once the stream is closed."""
+    """Do nothing. Replaces `wake` once the stream is closed."""

@@ -4,8 +4,8 @@ Invariants:
 
 1. A socket can reach only the hosts that the session's capabilities can reach
    (test_sockets_reach_only_granted_addresses).
-2. A DNS lookup by the process returns a placeholder address from `PLACEHOLDERS`. When the process connects to
-   that address, the capability resolves and checks the name.
+2. A DNS lookup by the process returns a placeholder address from `PLACEHOLDER_NETWORK`. When the process
+   connects to that address, the capability resolves and checks the name.
 3. A connection that the TCP capability denies is proxied through the HTTP capability (`http/proxy.py`).
 4. Bytes written before a socket is closed are still sent.
 
@@ -27,7 +27,7 @@ from wetware.errors import WetwareError
 from wetware.schema.http_capnp import Requester
 from wetware.schema.tcp_capnp import Dialer
 from wetware.services.outbound.core.addresses import parse_literal
-from wetware.services.outbound.core.hosts import normal_host
+from wetware.services.outbound.core.hosts import normalize_host
 from wetware.services.tcp.channel_stream import ChannelStream
 from wetware.wasm.streams.channel import Channel
 
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 __all__ = ["GuestNetwork"]
 
-PLACEHOLDERS: Final = IPv4Network("198.18.0.0/15")
+PLACEHOLDER_NETWORK: Final = IPv4Network("198.18.0.0/15")
 """The address block reserved for benchmarking, which no Internet host uses."""
 MAX_NAMES: Final = 10_000
 MAX_SOCKETS: Final = 256
@@ -100,7 +100,7 @@ class _GuestSocket:
             waiting, self._waker = self._waker, None
         if waiting is not None:
             waiting.wake()
-        self._network.stir()
+        self._network.wake()
 
     async def _run(self, host: str, port: int) -> None:
         network = self._network
@@ -111,7 +111,7 @@ class _GuestSocket:
                 self._finish_connecting(None, problem)
                 return
             channel = Channel()
-            stream = ChannelStream(channel, network.stir, network.moved)
+            stream = ChannelStream(channel, network.wake, network.count_bytes)
             self._finish_connecting(channel, "")
             try:
                 if connection is not None:
@@ -122,7 +122,7 @@ class _GuestSocket:
 
                     assert network.http is not None, "checked above"
                     self.sent = True  # a closed socket needs no response, so closing may cancel the task
-                    await serve(stream, network.http, host, port, network.requested)
+                    await serve(stream, network.http, host, port, network.count_request)
             finally:
                 stream.close()
         finally:
@@ -131,12 +131,12 @@ class _GuestSocket:
     async def _relay(self, stream: ChannelStream, connection: Connection) -> None:
         """Relay bytes in both directions until both reach EOF."""
 
-        async def inwards() -> None:
+        async def relay_to_guest() -> None:
             while content := bytes((await connection.pull(limit=CHUNK_BYTES)).content):
                 await stream.write(content)
             stream.end()
 
-        async def outwards() -> None:
+        async def relay_from_guest() -> None:
             while content := await stream.read(CHUNK_BYTES):
                 await connection.write(content=content)
             await connection.end()
@@ -146,8 +146,8 @@ class _GuestSocket:
 
         with contextlib.suppress(ExceptionGroup):  # the connection was lost: both sides see EOF
             async with asyncio.TaskGroup() as both:
-                reading = both.create_task(inwards())
-                both.create_task(outwards())
+                reading = both.create_task(relay_to_guest())
+                both.create_task(relay_from_guest())
 
 
 class GuestNetwork:
@@ -195,7 +195,7 @@ class GuestNetwork:
     # --- from any thread
     def lookup(self, name: str) -> list[str]:
         try:
-            host = normal_host(name)
+            host = normalize_host(name)
         except WetwareError:
             return []
         if parse_literal(host) is not None:
@@ -207,14 +207,14 @@ class GuestNetwork:
                     return []
                 at = self._by_name[host] = len(self._names)
                 self._names.append(host)
-        return [str(PLACEHOLDERS[at + 1])]
+        return [str(PLACEHOLDER_NETWORK[at + 1])]
 
     def connect(self, address: str, port: int) -> _GuestSocket:
         link = _GuestSocket(self)
         host = address
         parsed = parse_literal(address)
-        if isinstance(parsed, IPv4Address) and parsed in PLACEHOLDERS:
-            at = int(parsed) - int(PLACEHOLDERS.network_address) - 1
+        if isinstance(parsed, IPv4Address) and parsed in PLACEHOLDER_NETWORK:
+            at = int(parsed) - int(PLACEHOLDER_NETWORK.network_address) - 1
             with self._lock:
                 host = self._names[at] if 0 <= at < len(self._names) else address
         if self.open >= MAX_SOCKETS:
@@ -229,7 +229,7 @@ class GuestNetwork:
             self._waker = None if news else waker
         return news
 
-    def stir(self) -> None:
+    def wake(self) -> None:
         """Wake the process: one of its sockets has become readable or writable."""
         with self._lock:
             self._has_activity = True
@@ -238,12 +238,12 @@ class GuestNetwork:
             waiting.wake()
 
     # --- on the loop
-    def moved(self, size: int) -> None:
+    def count_bytes(self, size: int) -> None:
         """Count bytes that the process has sent or received."""
         for usage in self._usages:
             usage.bytes += size
 
-    def requested(self) -> None:
+    def count_request(self) -> None:
         """Count an HTTP request."""
         for usage in self._usages:
             usage.requests += 1

@@ -45,7 +45,7 @@ class WorkerSlot:
         self.used = False
         self.together = 1
 
-    def took(self, count: int, seconds: float) -> None:
+    def record_latency(self, count: int, seconds: float) -> None:
         """Adjust the batch size from the duration of the process's last `count` requests."""
         self.together = max(1, min(MAX_BATCH_SIZE, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
 
@@ -82,7 +82,7 @@ class Dispatcher(Generic[P, R]):
         self._assign_request(best)
         return best
 
-    def free(self, place: P) -> list[R]:
+    def next_batch(self, place: P) -> list[R]:
         """Return the next batch of requests for a process that has become free."""
         place.busy = False
         waiting = self.waiting
@@ -111,7 +111,7 @@ class Dispatcher(Generic[P, R]):
     def add(self, place: P) -> list[R]:
         """Add a process that has started, and return its first batch of requests."""
         self.places.append(place)
-        return self.free(place)
+        return self.next_batch(place)
 
     def remove(self, place: P) -> None:
         """Remove a process: it gets no more requests."""

@@ -16,7 +16,7 @@ Invariants:
    needs anything new from its host. A node refuses a session with a higher version than its own.
 3. A session records the version that its interpreter was built with, whichever node saves it. So older nodes
    can still resume their own sessions and durable functions after a newer node has run them.
-4. Durable functions that start with a new interpreter are hidden from older nodes by `RUNTIME`
+4. Durable functions that start with a new interpreter are hidden from older nodes by `RUNTIME_VERSION`
    (`work/core/functions.py`), which must be raised together with `PROTOCOL_VERSION`.
 """
 

@@ -37,37 +37,45 @@ from typing import Any, Final, Self
 
 from wetware.base import plain_data
 from wetware.errors import LocalError
-from wetware.work.core.records import WORK, Place, Record, Task
+from wetware.work.core.records import WORK_PREFIX, Record, RecordKey, Task
 
 __all__ = [
-    "ANSWER",
-    "ENDED",
-    "FUNCTION",
-    "FUNCTIONS",
-    "GIVEN",
+    "ANSWER_PREFIX",
+    "DEFINITION_PREFIX",
+    "FUNCTIONS_QUEUE",
+    "FUNCTION_PREFIX",
     "MAX_FUNCTIONS",
+    "RESULT_PREFIX",
     "RESULT_RETENTION_SECONDS",
-    "STATE",
+    "STATE_PREFIX",
 ]
-__all__ += ["ATTEMPTS", "BUILT_IN_NAMES", "CANCEL", "DIGEST", "EARLY", "REGISTERED", "RUNTIME"]
-__all__ += ["Ended", "Function", "Given", "Report", "State", "Wait"]
-__all__ += ["functions_of", "idempotency_key_of", "wait_number", "waits_in"]
+__all__ += [
+    "ATTEMPTS_PREFIX",
+    "BUILT_IN_NAMES",
+    "CANCEL_PREFIX",
+    "DIGEST_PREFIX",
+    "EARLY_ANSWER_PREFIX",
+    "REGISTERED_PREFIX",
+    "RUNTIME_VERSION",
+]
+__all__ += ["Function", "FunctionDefinition", "FunctionOutcome", "Report", "State", "Wait"]
+__all__ += ["functions_prefix", "idempotency_key_of", "open_waits", "wait_number"]
 
-FUNCTIONS: Final = "functions"
+FUNCTIONS_QUEUE: Final = "functions"
 """The name of the queue that holds an account's functions."""
-FUNCTION: Final = "function/"
-STATE: Final = "state/"
-ANSWER: Final = "answer/"
-GIVEN: Final = "given/"
-ENDED: Final = "ended/"
-EARLY: Final = "early/"
-CANCEL: Final = "cancel/"
-DIGEST: Final = "digest/"
-ATTEMPTS: Final = "attempts/"
-REGISTERED: Final = "registered/"
+FUNCTION_PREFIX: Final = "function/"
+STATE_PREFIX: Final = "state/"
+ANSWER_PREFIX: Final = "answer/"
+DEFINITION_PREFIX: Final = "given/"
+RESULT_PREFIX: Final = "ended/"
+EARLY_ANSWER_PREFIX: Final = "early/"
+CANCEL_PREFIX: Final = "cancel/"
+DIGEST_PREFIX: Final = "digest/"
+ATTEMPTS_PREFIX: Final = "attempts/"
+REGISTERED_PREFIX: Final = "registered/"
 BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
-RUNTIME: Final = 2
+RUNTIME_VERSION: Final = 2
 """The version of the guest runtime that this node starts functions with."""
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0
@@ -131,8 +139,8 @@ class Function(Task):
         stays: what prevents its suspension; empty if nothing does.
         started: its start time, in seconds since the epoch.
         named: see `needs_newer_node`.
-        runtime: `RUNTIME` if nodes of format 4 cannot run it, else 0. The following fields are set only
-            together with this one.
+        runtime: `RUNTIME_VERSION` if nodes of format 4 cannot run it, else 0. The following fields are set
+            only together with this one.
         unique: True if its idempotency keys and addresses include `start_id`.
         waits: the highest wait number that the saved state has reached.
         approvals: the numbers of the waits that need a yes or no.
@@ -195,7 +203,7 @@ class Function(Task):
         if self.turn or self.runtime:
             return self
         # If an older node has attempted the first turn, repeated calls must keep the keys that it gave them.
-        return replace(self, runtime=RUNTIME, unique=not self.begun)
+        return replace(self, runtime=RUNTIME_VERSION, unique=not self.begun)
 
     def is_answered(self, number: str, answers: Collection[str], early: Collection[str]) -> bool:
         """Return True if an open wait has an answer, given the numbers of the stored answers."""
@@ -268,7 +276,7 @@ class Function(Task):
                 warnings=hidden.warnings,
                 closed=hidden.closed,
             )
-        if function.runtime > RUNTIME:
+        if function.runtime > RUNTIME_VERSION:
             raise LocalError("the function was saved by a later version of wetware")
         for wait in function.asks.values():
             if not (isinstance(wait, list) and len(wait) == 3 and isinstance(wait[2], int | float)):
@@ -279,7 +287,7 @@ class Function(Task):
 
 
 @dataclass(frozen=True, slots=True)
-class Given(Record):
+class FunctionDefinition(Record):
     """The source and the arguments of a function.
 
     Attributes:
@@ -315,7 +323,7 @@ class State(Record):
 
 
 @dataclass(frozen=True, slots=True)
-class Ended(Record):
+class FunctionOutcome(Record):
     """The result of a function.
 
     Attributes:
@@ -341,7 +349,7 @@ class Wait:
         approval: True if it needs a yes or no.
     """
 
-    place: Place
+    place: RecordKey
     number: str
     to: str
     what: str
@@ -353,7 +361,7 @@ class Wait:
     def id(self) -> str:
         """A short identifier that is unique among all questions."""
         # A repeated turn may ask something else at the same address, which must not have the same id.
-        question = f"{self.place.queue}{FUNCTION}{self.address}/{_digest(self.to, self.what)}"
+        question = f"{self.place.queue}{FUNCTION_PREFIX}{self.address}/{_digest(self.to, self.what)}"
         return blake2b(question.encode(), digest_size=5).hexdigest()
 
 
@@ -365,12 +373,12 @@ def _digest(person: object, question: object) -> str:
     return blake2b(ascii((person, question)).encode(), digest_size=16).hexdigest() if person else ""
 
 
-def functions_of(account: str) -> str:
+def functions_prefix(account: str) -> str:
     """Return the key prefix of an account's functions."""
-    return f"{WORK}{account}/{FUNCTIONS}/"
+    return f"{WORK_PREFIX}{account}/{FUNCTIONS_QUEUE}/"
 
 
-def waits_in(place: Place, function: Function) -> list[Wait]:
+def open_waits(place: RecordKey, function: Function) -> list[Wait]:
     """Return a `Wait` for each answer that the function is waiting for."""
     prefix = function.identity(place.key)
     return [
@@ -382,7 +390,7 @@ def waits_in(place: Place, function: Function) -> list[Wait]:
 
 
 def idempotency_key_of(
-    place: Place, turn: int, name: str, method: str, arguments: bytes, repeated: int
+    place: RecordKey, turn: int, name: str, method: str, arguments: bytes, repeated: int
 ) -> str:
     """Return the idempotency key of a call. The key of `place` is the function's `identity`.
 

@@ -17,15 +17,15 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LimitError
 from wetware.process.reasons import Limit
-from wetware.work.core.functions import ENDED
-from wetware.work.core.records import DONE, JOBS, Place
+from wetware.work.core.functions import RESULT_PREFIX
+from wetware.work.core.records import DONE_PREFIX, JOBS, RecordKey
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
 __all__ = ["WorkQuota"]
 
-_RESULTS: Final = (DONE, ENDED)
+_RESULTS: Final = (DONE_PREFIX, RESULT_PREFIX)
 
 
 @dataclass(slots=True)
@@ -70,7 +70,7 @@ class WorkQuota:
             usage.quota = limit
         return uncounted
 
-    def take(self, place: Place, value: bytes | None) -> None:
+    def record_change(self, place: RecordKey, value: bytes | None) -> None:
         """Count a changed record. A value of None means that it was deleted."""
         usage = self._of(place.account)
         if usage.quota is None:

@@ -35,23 +35,35 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["DONE", "FORM", "HOLDERS", "ITEM", "JOB", "JOBS", "OLD", "PROGRAM", "TURN", "USE", "WORK"]
-__all__ += ["Job", "Place", "Record", "Task", "Turn", "Use", "needs_newer_node"]
-__all__ += ["RUNS", "DamagedRecordError", "Runs"]
+__all__ = [
+    "DONE_PREFIX",
+    "EXPIRY_PREFIX",
+    "ITEM_PREFIX",
+    "JOBS",
+    "JOB_PREFIX",
+    "LEASE_HOLDER_PREFIX",
+    "PROGRAM_KEY",
+    "QUEUE_CLAIM_KEY",
+    "QUEUE_CONFIG_KEY",
+    "RECORD_FORMAT",
+    "WORK_PREFIX",
+]
+__all__ += ["Job", "QueueClaim", "QueueConfig", "Record", "RecordKey", "Task", "needs_newer_node"]
+__all__ += ["ATTEMPT_HISTORY_PREFIX", "AttemptHistory", "DamagedRecordError"]
 
 JOBS: Final = "jobs"
 """The name of the grant and of the session capability that give access to an account's work records."""
-FORM: Final = 1
-WORK: Final = "work/"
-HOLDERS: Final = "holder/"
-USE: Final = "use"
-PROGRAM: Final = "program"
-TURN: Final = "turn"
-JOB: Final = "job/"
-DONE: Final = "done/"
-OLD: Final = "old/"
-ITEM: Final = "item/"
-RUNS: Final = "runs/"
+RECORD_FORMAT: Final = 1
+WORK_PREFIX: Final = "work/"
+LEASE_HOLDER_PREFIX: Final = "holder/"
+QUEUE_CONFIG_KEY: Final = "use"
+PROGRAM_KEY: Final = "program"
+QUEUE_CLAIM_KEY: Final = "turn"
+JOB_PREFIX: Final = "job/"
+DONE_PREFIX: Final = "done/"
+EXPIRY_PREFIX: Final = "old/"
+ITEM_PREFIX: Final = "item/"
+ATTEMPT_HISTORY_PREFIX: Final = "runs/"
 
 _ACCEPTED_TYPES: Final[dict[type, tuple[type, ...]]] = {float: (int, float), type(None): (object,)}
 
@@ -68,7 +80,7 @@ class Record:
         """Encode the record."""
         defaults = _defaults(type(self))  # type: ignore[arg-type]  # a class is hashable
         changed = {name: value for name in defaults if (value := getattr(self, name)) != defaults[name]}
-        return plain_data.encode({"form": FORM, **changed}, large_numbers=True)
+        return plain_data.encode({"form": RECORD_FORMAT, **changed}, large_numbers=True)
 
     @classmethod
     def read(cls, content: bytes) -> Self:
@@ -80,7 +92,11 @@ class Record:
                 f"a stored job, service or function record is damaged: {error}"
             ) from None
         allowed = _types(cls)  # type: ignore[arg-type]  # as above
-        if not isinstance(found, dict) or found.pop("form", None) != FORM or found.keys() - allowed.keys():
+        if (
+            not isinstance(found, dict)
+            or found.pop("form", None) != RECORD_FORMAT
+            or found.keys() - allowed.keys()
+        ):
             raise LocalError(
                 "a stored job, service or function record has an unknown format: upgrade wetware"
             )
@@ -155,7 +171,7 @@ class Job(Task):
 
 
 @dataclass(frozen=True, slots=True)
-class Runs(Record):
+class AttemptHistory(Record):
     """A job's attempt history and other details, stored separately because older readers reject them.
 
     Attributes:
@@ -171,7 +187,7 @@ class Runs(Record):
 
 
 @dataclass(frozen=True, slots=True)
-class Use(Record):
+class QueueConfig(Record):
     """The program and the settings of a queue.
 
     Attributes:
@@ -199,11 +215,11 @@ class Use(Record):
     @property
     def kind(self) -> str:
         """The key for this record. A record with newer settings gets a key that older nodes do not read."""
-        return PROGRAM if self.at_once or self.rate or self.keep or self.named else USE
+        return PROGRAM_KEY if self.at_once or self.rate or self.keep or self.named else QUEUE_CONFIG_KEY
 
 
 @dataclass(frozen=True, slots=True)
-class Turn(Record):
+class QueueClaim(Record):
     """The record that every claim writes in a queue with a concurrency or rate limit.
 
     Attributes:
@@ -213,13 +229,13 @@ class Turn(Record):
     until: float = 0.0
 
 
-class Place(NamedTuple):
+class RecordKey(NamedTuple):
     """The parsed key of a record.
 
     Attributes:
         queue: the key prefix of its queue or service, `work/ACCOUNT/NAME/`.
-        kind: the kind of record, such as `USE`. It ends with a slash if a queue has many of them, as `JOB`
-            does.
+        kind: the kind of record, such as `QUEUE_CONFIG_KEY`. It ends with a slash if a queue has many of
+            them, as `JOB_PREFIX` does.
         key: identifies the record among those of its kind; empty if there is only one.
     """
 
@@ -228,10 +244,10 @@ class Place(NamedTuple):
     key: str = ""
 
     @classmethod
-    def of(cls, key: str) -> Place | None:
+    def parse(cls, key: str) -> RecordKey | None:
         """Parse a key of the store. Return None if it is not a key of work."""
         parts = key.split("/", 3)
-        if len(parts) < 4 or f"{parts[0]}/" != WORK:
+        if len(parts) < 4 or f"{parts[0]}/" != WORK_PREFIX:
             return None
         rest = parts[3]
         kind = rest[: rest.find("/") + 1] or rest

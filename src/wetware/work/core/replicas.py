@@ -27,32 +27,32 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.work.core.records import Record, Task
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
 __all__ = [
-    "COPY",
-    "SERVICE",
-    "VERSION",
-    "Copy",
+    "REPLICA_PREFIX",
+    "SERVICE_KEY",
+    "VERSION_PREFIX",
+    "Replica",
     "Service",
     "Step",
     "Version",
     "next_step",
     "records_after_exit",
 ]
-__all__ += ["PLACEMENT", "Placement", "is_updating", "next_to_replace", "replica_of", "rolled_back"]
+__all__ += ["PLACEMENT_KEY", "Placement", "is_updating", "next_to_replace", "replica_of", "rolled_back"]
 __all__ += ["other_slot", "surplus_slot"]
 
-SERVICE: Final = "service"
-VERSION: Final = "version/"
-COPY: Final = "copy/"
-PLACEMENT: Final = "placement"
-SECOND_SLOTS: Final = 1000
-"""Replica N is stored in slot N or, after an update with `max_surge`, in slot N + `SECOND_SLOTS`."""
+SERVICE_KEY: Final = "service"
+VERSION_PREFIX: Final = "version/"
+REPLICA_PREFIX: Final = "copy/"
+PLACEMENT_KEY: Final = "placement"
+SURGE_SLOT_OFFSET: Final = 1000
+"""Replica N is stored in slot N or, after an update with `max_surge`, in slot N + `SURGE_SLOT_OFFSET`."""
 STABLE_SECONDS: Final = 60.0
 FIRST_RESTART_DELAY_SECONDS: Final = 0.5
 """The delay before the first restart of a replica."""
@@ -113,7 +113,7 @@ class Placement(Record):
 
 
 @dataclass(frozen=True, slots=True)
-class Copy(Task):
+class Replica(Task):
     """A replica of a service.
 
     Attributes:
@@ -134,11 +134,11 @@ class Copy(Task):
     why: str = ""
     said: str = ""
 
-    def free(self) -> Copy:
+    def unassigned(self) -> Replica:
         """Return a copy of the record with no node assigned."""
         return replace(self, holder=0, fence=0, ready=False, process="", address="", due=0.0)
 
-    def of_version(self, version: int) -> Copy:
+    def with_version(self, version: int) -> Replica:
         """Return a copy of the record for the given version. A new version resets the failure history."""
         if version == self.version:
             return self
@@ -157,15 +157,15 @@ class Step(Enum):
 
 def replica_of(slot: int) -> int:
     """Return the number of the replica in a slot."""
-    return slot % SECOND_SLOTS
+    return slot % SURGE_SLOT_OFFSET
 
 
 def other_slot(slot: int) -> int:
     """Return the other slot of the same replica."""
-    return slot + SECOND_SLOTS if slot < SECOND_SLOTS else replica_of(slot)
+    return slot + SURGE_SLOT_OFFSET if slot < SURGE_SLOT_OFFSET else replica_of(slot)
 
 
-def surplus_slot(service: Service, copies: Mapping[int, Copy]) -> int | None:
+def surplus_slot(service: Service, copies: Mapping[int, Replica]) -> int | None:
     """Return a slot that is no longer needed after a scale-down or a replacement, or None."""
 
     def rank(slot: int) -> tuple[bool, bool, bool, int]:
@@ -181,18 +181,18 @@ def surplus_slot(service: Service, copies: Mapping[int, Copy]) -> int | None:
     return None
 
 
-def is_updating(service: Service, copies: Mapping[int, Copy]) -> bool:
+def is_updating(service: Service, copies: Mapping[int, Replica]) -> bool:
     """Return True while an update or a rollback is under way."""
     outdated = any(copy.version != service.version for copy in copies.values())
     return bool(service.before and copies) or outdated or surplus_slot(service, copies) is not None
 
 
-def _is_between_steps(service: Service, copies: Mapping[int, Copy]) -> bool:
+def _is_between_steps(service: Service, copies: Mapping[int, Replica]) -> bool:
     new = [copy for copy in copies.values() if copy.version == service.version]
     return all(copy.ready for copy in new) and not any(other_slot(slot) in copies for slot in copies)
 
 
-def next_to_replace(service: Service, copies: Mapping[int, Copy]) -> int | None:
+def next_to_replace(service: Service, copies: Mapping[int, Replica]) -> int | None:
     """Return the slot of the next replica to replace. Replicas that are not ready go first."""
     old = [(copy.ready, slot) for slot, copy in copies.items() if copy.version != service.version]
     return min(old)[1] if old and _is_between_steps(service, copies) else None
@@ -204,7 +204,7 @@ def rolled_back(service: Service, why: str) -> Service:
     return replace(service, version=service.before, before=0, trouble=trouble)
 
 
-def next_step(service: Service, copies: Mapping[int, Copy], versions: int, number: int) -> Step:
+def next_step(service: Service, copies: Mapping[int, Replica], versions: int, number: int) -> Step:
     """Return what the holder of a replica has to do for its service now.
 
     Args:
@@ -221,8 +221,8 @@ def next_step(service: Service, copies: Mapping[int, Copy], versions: int, numbe
 
 
 def records_after_exit(
-    service: Service, copy: Copy, why: str, said: str, now: float, lasted: float
-) -> tuple[Copy, Service]:
+    service: Service, copy: Replica, why: str, said: str, now: float, lasted: float
+) -> tuple[Replica, Service]:
     """Return the new records of a replica and its service after the replica exited or failed to start.
 
     Args:
@@ -234,8 +234,8 @@ def records_after_exit(
         lasted: how long it ran, in seconds.
     """
     ends = 1 if lasted >= STABLE_SECONDS else copy.ends + 1
-    due = now + exponential(ends - 1, FIRST_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS)
-    after = replace(copy.free(), ends=ends, why=why, said=said, due=due)
+    due = now + exponential_delay(ends - 1, FIRST_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS)
+    after = replace(copy.unassigned(), ends=ends, why=why, said=said, due=due)
     if service.before and copy.version == service.version:
         service = rolled_back(service, why)
         after = replace(after, version=service.version, due=0.0)

@@ -5,7 +5,7 @@
     schedule.put(place, task, version)         # for each change in the store, in version order
     schedule.lost(number)                      # a lease has expired
     for choice in schedule.next(now, room, pick): ...
-    schedule.give_back(choice)                 # the claim failed
+    schedule.undo_choice(choice)                # the claim failed
 
 Every node has one scheduler for each kind of task, and all of them see the same records. A node claims a task
 with a compare-and-swap on its record, so if several nodes choose the same task, one of them gets it.
@@ -17,9 +17,9 @@ Invariants:
    goes first.
 4. Tasks of equal priority start in the order in which they were added. If other nodes may claim at the same
    time, a node chooses at random among the first few; otherwise all would contend for the same tasks.
-5. A chosen task is not chosen again until its record changes or `give_back` is called.
-6. In a queue with a limit, each claim also does a compare-and-swap on the queue's `Turn` record. So two nodes
-   cannot both take the last free slot.
+5. A chosen task is not chosen again until its record changes or `undo_choice` is called.
+6. In a queue with a limit, each claim also does a compare-and-swap on the queue's `QueueClaim` record. So two
+   nodes cannot both take the last free slot.
 7. With `spread_delay`, a node that already runs tasks of a queue lets other nodes claim first. The further it
    is ahead of them, the longer it waits.
 8. A paused task or queue is not chosen.
@@ -39,9 +39,9 @@ from sortedcontainers import SortedSet  # type: ignore[import-untyped]
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.work.core.records import Place, Task
+    from wetware.work.core.records import RecordKey, Task
 
-__all__ = ["Bounds", "Choice", "Schedule", "TurnUpdate"]
+__all__ = ["ClaimCandidate", "QueueClaimUpdate", "QueueLimits", "Schedule"]
 
 CHOICE_WINDOW_TASKS: Final = 16
 """A node chooses at random among the first tasks of a queue: this many for each competing node."""
@@ -55,7 +55,7 @@ The wait is capped because the less loaded nodes may be unable to take the task.
 """
 
 
-class Bounds(NamedTuple):
+class QueueLimits(NamedTuple):
     """The limits of a queue.
 
     Attributes:
@@ -72,8 +72,8 @@ class Bounds(NamedTuple):
     spread_delay: float = 0.0
 
 
-class TurnUpdate(NamedTuple):
-    """The write of a queue's `Turn` record that is part of a claim.
+class QueueClaimUpdate(NamedTuple):
+    """The write of a queue's `QueueClaim` record that is part of a claim.
 
     Attributes:
         version: the expected version of that record.
@@ -84,7 +84,7 @@ class TurnUpdate(NamedTuple):
     until: float
 
 
-class Choice(NamedTuple):
+class ClaimCandidate(NamedTuple):
     """A task that this node should claim.
 
     Attributes:
@@ -92,14 +92,14 @@ class Choice(NamedTuple):
         version: the expected version of its record.
         holder: the lease that must have expired; 0 for none.
         last: True if it has no attempts left, and has to be failed.
-        turn: the write of its queue's `Turn` record; None if the queue has no limit.
+        turn: the write of its queue's `QueueClaim` record; None if the queue has no limit.
     """
 
-    place: Place
+    place: RecordKey
     version: int
     holder: int = 0
     last: bool = False
-    turn: TurnUpdate | None = None
+    turn: QueueClaimUpdate | None = None
 
 
 class _TaskState(NamedTuple):
@@ -111,7 +111,7 @@ class _TaskState(NamedTuple):
     order: tuple[int, float]
 
 
-class _Turn(NamedTuple):
+class _QueueClaimState(NamedTuple):
     version: int = 0
     until: float = 0.0
 
@@ -125,37 +125,37 @@ class Schedule:
 
     def __init__(self) -> None:
         self.me = 0
-        self._tasks: dict[Place, _TaskState] = {}
-        self._bounds: dict[str, Bounds] = {}  # of each queue that has a program
-        self._turn_records: dict[str, _Turn] = {}
-        self._pending_turn_writes: set[str] = set()  # queues whose `Turn` record this node is writing
-        self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], Place]]]] = {}  # by priority
-        self._paused: set[Place] = set()
+        self._tasks: dict[RecordKey, _TaskState] = {}
+        self._bounds: dict[str, QueueLimits] = {}  # of each queue that has a program
+        self._turn_records: dict[str, _QueueClaimState] = {}
+        self._pending_turn_writes: set[str] = set()  # queues whose `QueueClaim` record this node is writing
+        self._ready: dict[str, dict[int, SortedSet[tuple[tuple[int, float], RecordKey]]]] = {}  # by priority
+        self._paused: set[RecordKey] = set()
         self._paused_queues: set[str] = set()
         self._sizes = Counter[str]()  # the number of tasks, by queue
-        self._created: dict[Place, int] = {}
+        self._created: dict[RecordKey, int] = {}
         # since when this node has been yielding each queue to other nodes
         self._yielding_since: dict[str, float] = {}
-        self._timers: list[tuple[float, Place, int]] = []
+        self._timers: list[tuple[float, RecordKey, int]] = []
         self._limit_lifts_at = math.inf  # when a limit next allows a start
-        self._held: dict[int, set[Place]] = defaultdict(set)
-        self._chosen_tasks: set[Place] = set()  # chosen, and unchanged in the store since then
+        self._held: dict[int, set[RecordKey]] = defaultdict(set)
+        self._chosen_tasks: set[RecordKey] = set()  # chosen, and unchanged in the store since then
         self._holders: set[int] = set()
         self._accounts: dict[str, None] = {}  # accounts, in round-robin order
         self._queues: dict[str, dict[str, None]] = {}  # the queues of each account, in round-robin order
 
     # --- changes in the store
-    def lives(self, number: int) -> None:
+    def on_lease_granted(self, number: int) -> None:
         """Note that a node holds the lease with this number."""
         self._holders.add(number)
 
-    def lost(self, number: int) -> None:
+    def on_lease_expired(self, number: int) -> None:
         """Note that a lease has expired, which frees the tasks of its node."""
         self._holders.discard(number)
         for place in self._held.pop(number, ()):
             self._make_ready(place)
 
-    def use(self, queue: str, bounds: Bounds | None) -> None:
+    def set_queue_limits(self, queue: str, bounds: QueueLimits | None) -> None:
         """Set the limits of a queue. With None, its tasks are no longer chosen."""
         if bounds is None:
             self._bounds.pop(queue, None)
@@ -165,24 +165,24 @@ class Schedule:
             self._queues.setdefault(account, {})[queue] = None
             self._accounts[account] = None
 
-    def knows(self, queue: str) -> bool:
+    def has_queue_limits(self, queue: str) -> bool:
         """Return whether tasks of a queue may start."""
         return queue in self._bounds
 
-    def turn(self, queue: str, until: float, version: int) -> None:
-        """Note a change of a queue's `Turn` record. Version 0 means that it was deleted."""
-        self._turn_records[queue] = _Turn(version, until)
+    def on_queue_claim(self, queue: str, until: float, version: int) -> None:
+        """Note a change of a queue's `QueueClaim` record. Version 0 means that it was deleted."""
+        self._turn_records[queue] = _QueueClaimState(version, until)
         self._pending_turn_writes.discard(queue)
 
-    def created(self, place: Place, version: int) -> None:
+    def set_created_version(self, place: RecordKey, version: int) -> None:
         """Record the creation version of a task that has been modified since. Call this before `put`."""
         self._created[place] = version
 
-    def has(self, target: Place) -> bool:
+    def has(self, target: RecordKey) -> bool:
         """Return whether a task exists. If `target` has no key, return whether its queue has any tasks."""
         return target in self._tasks if target.key else target.queue in self._sizes
 
-    def pause(self, target: Place) -> None:
+    def pause(self, target: RecordKey) -> None:
         """Stop scheduling a task. If `target` has no key, stop scheduling its whole queue."""
         if not target.key:
             self._paused_queues.add(target.queue)
@@ -191,7 +191,7 @@ class Schedule:
             if target in self._tasks:
                 self._forget_ready(target)
 
-    def resume(self, target: Place, now: float) -> None:
+    def resume(self, target: RecordKey, now: float) -> None:
         """Undo `pause`."""
         if not target.key:
             self._paused_queues.discard(target.queue)
@@ -201,7 +201,7 @@ class Schedule:
             if known and known.holder not in self._holders and known.due <= now:
                 self._make_ready(target)
 
-    def put(self, place: Place, task: Task, version: int) -> None:
+    def put(self, place: RecordKey, task: Task, version: int) -> None:
         """Add a task, or update it after its record has changed."""
         before, created = self._tasks.get(place), self._created.pop(place, version)
         # Tasks that were added in one transaction differ in `due` by a microsecond each.
@@ -216,7 +216,7 @@ class Schedule:
         elif task.due < math.inf:
             heappush(self._timers, (task.due, place, version))
 
-    def remove(self, place: Place) -> None:
+    def remove(self, place: RecordKey) -> None:
         """Forget a task that has finished or was deleted."""
         self._chosen_tasks.discard(place)
         known = self._tasks.get(place)
@@ -232,7 +232,7 @@ class Schedule:
         if not self._sizes[place.queue]:
             del self._sizes[place.queue]
 
-    def _make_ready(self, place: Place) -> None:
+    def _make_ready(self, place: RecordKey) -> None:
         if place in self._paused:
             return
         known, levels = self._tasks[place], self._ready.setdefault(place.queue, {})
@@ -240,7 +240,7 @@ class Schedule:
             levels[known.priority] = SortedSet()
         levels[known.priority].add((known.order, place))
 
-    def _forget_ready(self, place: Place) -> None:
+    def _forget_ready(self, place: RecordKey) -> None:
         known = self._tasks[place]
         levels, priority = self._ready.get(place.queue, {}), known.priority
         if (known.order, place) in levels.get(priority, ()):
@@ -254,7 +254,7 @@ class Schedule:
     # --- choosing
     def next(
         self, now: float, room: int, pick: Callable[[int], int], spare: Callable[[str], int] = lambda _: 0
-    ) -> list[Choice]:
+    ) -> list[ClaimCandidate]:
         """Return the tasks to claim now.
 
         Args:
@@ -265,7 +265,7 @@ class Schedule:
         """
         self._wake(now)
         self._limit_lifts_at = math.inf
-        chosen: list[Choice] = []
+        chosen: list[ClaimCandidate] = []
         counts = Counter[str]()
         by_account = Counter[str]()
 
@@ -275,7 +275,7 @@ class Schedule:
         while (queue := self._next_queue(now, counts, may_start)) is not None:
             levels, bounds = self._ready[queue], self._bounds[queue]
             ready = levels[max(levels)]
-            # In a queue with a limit, the `Turn` record already lets only one node claim at a time.
+            # In a queue with a limit, the `QueueClaim` record already lets only one node claim at a time.
             rivals = 0 if bounds.at_once or bounds.rate else len(self._holders) - (self.me in self._holders)
             _, place = ready[pick(min(len(ready), CHOICE_WINDOW_TASKS * rivals)) if rivals else 0]
             known = self._tasks[place]
@@ -284,8 +284,8 @@ class Schedule:
             self._chosen_tasks.add(place)
             last = known.begun >= bounds.tries
             counts[queue] += 1
-            turn = self._take_turn(queue, now, counts[queue])
-            chosen.append(Choice(place, known.version, known.holder, last, turn))
+            turn = self._queue_claim_update(queue, now, counts[queue])
+            chosen.append(ClaimCandidate(place, known.version, known.holder, last, turn))
         self._pending_turn_writes.update(choice.place.queue for choice in chosen if choice.turn)
         return chosen
 
@@ -344,13 +344,14 @@ class Schedule:
         least = min((counts.get(number, 0) for number in self._holders if number != self.me), default=mine)
         return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAYS) if mine else 0
 
-    def _take_turn(self, queue: str, now: float, count: int) -> TurnUpdate | None:
-        """Return the `Turn` write for a claim of `count` tasks, or None if the queue has no limit."""
+    def _queue_claim_update(self, queue: str, now: float, count: int) -> QueueClaimUpdate | None:
+        """Return the `QueueClaim` write for a claim of `count` tasks, or None if the queue has no limit."""
         bounds = self._bounds[queue]
         if not bounds.at_once and not bounds.rate:
             return None
-        return TurnUpdate(
-            self._turn_records.get(queue, _Turn()).version, self._next_allowed_start(queue, now, count)
+        return QueueClaimUpdate(
+            self._turn_records.get(queue, _QueueClaimState()).version,
+            self._next_allowed_start(queue, now, count),
         )
 
     def _next_allowed_start(self, queue: str, now: float, count: int) -> float:
@@ -358,12 +359,12 @@ class Schedule:
         rate = self._bounds[queue].rate
         if not rate:
             return 0.0
-        turn, latest = self._turn_records.get(queue, _Turn()), now + BURST_SECONDS + 1 / rate
+        turn, latest = self._turn_records.get(queue, _QueueClaimState()), now + BURST_SECONDS + 1 / rate
         if turn.until > latest:  # it was written under a lower rate, which must no longer delay tasks
             turn = self._turn_records[queue] = turn._replace(until=latest)
         return max(now, turn.until) + count / rate
 
-    def give_back(self, choice: Choice, *, changed: bool = False) -> None:
+    def undo_choice(self, choice: ClaimCandidate, *, changed: bool = False) -> None:
         """Undo a choice whose claim failed. If `changed` is true, the task waits for its updated record."""
         self._pending_turn_writes.discard(choice.place.queue)
         self._chosen_tasks.discard(choice.place)
@@ -377,7 +378,7 @@ class Schedule:
         return bool(self._ready)
 
     @property
-    def wakes_at(self) -> float | None:
+    def next_deadline(self) -> float | None:
         """When `next` should be called again if the store does not change; None if there is no such time."""
         first = min(self._timers[0][0] if self._timers else math.inf, self._limit_lifts_at)
         return None if first == math.inf else first

@@ -27,9 +27,9 @@ from wetware.work.core.records import Job, Task
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["EVERY", "MIN_INTERVAL_SECONDS", "Times", "begin", "standard_cron"]
+__all__ = ["MIN_INTERVAL_SECONDS", "SCHEDULE_PREFIX", "Timetable", "standard_cron", "start_timetable"]
 
-EVERY: Final = "every/"
+SCHEDULE_PREFIX: Final = "every/"
 MIN_INTERVAL_SECONDS: Final = 1.0
 _ALIASES: Final = {
     "@hourly": "0 * * * *",
@@ -50,7 +50,7 @@ def standard_cron(line: str) -> str:
 
 
 @dataclass(frozen=True, slots=True)
-class Times(Task):
+class Timetable(Task):
     """A schedule.
 
     Attributes:
@@ -69,7 +69,7 @@ class Times(Task):
     skip_if_running: bool = False
     last: str = ""
 
-    def after(self, now: float) -> float:
+    def next_run_after(self, now: float) -> float:
         """Return the first run time after `now`, in seconds since the epoch."""
         if self.every:
             return self.due + (math.floor((now - self.due) / self.every) + 1) * self.every
@@ -103,22 +103,22 @@ class Times(Task):
         for minute in CronSim(" ".join(fields[1:]), start, reverse=reverse):
             yield from (minute.timestamp() + second for second in seconds)
 
-    def continuing(self, before: Times) -> Times:
+    def carry_over_from(self, before: Timetable) -> Timetable:
         """Return this schedule, carrying over the next run time from `before` if the timing is unchanged."""
         if (self.every, self.cron, self.zone) != (before.every, before.cron, before.zone):
             return self
         return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)
 
-    def take(self, now: float) -> tuple[str, Job, Times]:
+    def fire(self, now: float) -> tuple[str, Job, Timetable]:
         """Fire a due schedule. Return the run time as text, the new job, and the updated schedule."""
         at = dt.datetime.fromtimestamp(self._latest_run_time(now), dt.UTC)
         label = at.isoformat(timespec="seconds").replace("+00:00", "Z")
         job = Job(item=self.item, priority=self.priority)
         last = label if self.skip_if_running else ""
-        return label, job, replace(self, begun=self.begun + 1, due=self.after(now), last=last)
+        return label, job, replace(self, begun=self.begun + 1, due=self.next_run_after(now), last=last)
 
 
-def begin(times: Times, now: float) -> Times:
+def start_timetable(times: Timetable, now: float) -> Timetable:
     """Return a new schedule with its first run time. Raises `LocalError` if it is invalid."""
     if bool(times.every) == bool(times.cron):
         raise LocalError(
@@ -131,7 +131,7 @@ def begin(times: Times, now: float) -> Times:
     from cronsim import CronSimError
 
     try:
-        return replace(times, due=times.after(now))
+        return replace(times, due=times.next_run_after(now))
     except CronSimError as error:
         raise LocalError(
             f"invalid cron expression {times.cron!r}: {error}; write minute, hour, day, month and "

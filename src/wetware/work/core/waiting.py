@@ -14,11 +14,11 @@ from hashlib import blake2b
 from typing import Final
 
 from wetware.errors import BrokenError, ClosedError, LimitError, RemoteError
-from wetware.work.core.records import Place, Record
+from wetware.work.core.records import Record, RecordKey
 
-__all__ = ["WAITING", "RefusedError", "StartError", "Waiting", "classify", "waiting_key"]
+__all__ = ["WAITING_PREFIX", "RefusedError", "StartError", "WaitingReason", "classify", "waiting_key"]
 
-WAITING: Final = "waiting/"
+WAITING_PREFIX: Final = "waiting/"
 
 
 class RefusedError(RemoteError):
@@ -51,7 +51,7 @@ def classify(error: BaseException) -> StartError:
 
 
 @dataclass(frozen=True, slots=True)
-class Waiting(Record):
+class WaitingReason(Record):
     """The reason why a node does not start work.
 
     Attributes:
@@ -73,7 +73,7 @@ class Waiting(Record):
     def __str__(self) -> str:
         return f"node {self.node}: {self.reason}" if self.node else self.reason
 
-    def with_time(self) -> str:
+    def describe_with_time(self) -> str:
         """Return the node and the reason, followed by the time since which the work has been waiting."""
         try:
             since = dt.datetime.fromtimestamp(self.since, dt.UTC)
@@ -82,7 +82,7 @@ class Waiting(Record):
         return f"{self} (since {since:%Y-%m-%d %H:%M:%S} UTC)"
 
 
-def waiting_key(target: Place, node: str) -> str:
+def waiting_key(target: RecordKey, node: str) -> str:
     """Return the key of a node's record about a task. A digest keeps it short, even for a long task key."""
     digest = blake2b(f"{target.kind}{target.key}".encode(errors="replace"), digest_size=8).hexdigest()
-    return f"{target.queue}{WAITING}{node}/{digest}"
+    return f"{target.queue}{WAITING_PREFIX}{node}/{digest}"

@@ -9,8 +9,8 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError, WetwareError
-from wetware.kv.own_records import OwnRecords
-from wetware.work.core.records import HOLDERS, WORK
+from wetware.kv.internal_records import InternalRecords
+from wetware.work.core.records import LEASE_HOLDER_PREFIX, WORK_PREFIX
 from wetware.work.monitor.index import Counters, WorkIndex
 
 if TYPE_CHECKING:
@@ -66,7 +66,7 @@ class IndexFollower:
         while True:
             try:
                 if self._store.exists:  # a read would create a store
-                    await self._follow(OwnRecords(self._store.service))
+                    await self._follow(InternalRecords(self._store.service))
             except WetwareError as error:
                 self._error = f"cannot load the records of work: {error}"
                 self._attempted.set()
@@ -74,9 +74,9 @@ class IndexFollower:
                 _log.exception("the index of work failed and is reloaded; please report this")
             await asyncio.sleep(RETRY_INTERVAL_SECONDS)
 
-    async def _follow(self, records: OwnRecords) -> None:
+    async def _follow(self, records: InternalRecords) -> None:
         since, index, count = await records.revision(), WorkIndex(), 0
-        for prefix in (HOLDERS, WORK):
+        for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
             async for item in records.items(prefix):
                 if item.version <= since:  # the watch delivers later changes, in order
                     index.apply(item.key, item.value, item.version, time.time())

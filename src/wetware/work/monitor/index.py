@@ -17,11 +17,36 @@ from sortedcontainers import SortedList  # type: ignore[import-untyped]
 from wetware.base.metrics import Histogram
 from wetware.errors import WetwareError
 from wetware.process.reasons import Killed
-from wetware.work.core.functions import ANSWER, ENDED, FUNCTION, Ended, Function, waits_in
-from wetware.work.core.records import DONE, HOLDERS, JOB, PROGRAM, RUNS, USE, Job, Place, Runs
-from wetware.work.core.replicas import COPY, SECOND_SLOTS, SERVICE, VERSION, Copy, Service, Version
-from wetware.work.core.timetable import EVERY, Times
-from wetware.work.core.waiting import WAITING, Waiting
+from wetware.work.core.functions import (
+    ANSWER_PREFIX,
+    FUNCTION_PREFIX,
+    RESULT_PREFIX,
+    Function,
+    FunctionOutcome,
+    open_waits,
+)
+from wetware.work.core.records import (
+    ATTEMPT_HISTORY_PREFIX,
+    DONE_PREFIX,
+    JOB_PREFIX,
+    LEASE_HOLDER_PREFIX,
+    PROGRAM_KEY,
+    QUEUE_CONFIG_KEY,
+    AttemptHistory,
+    Job,
+    RecordKey,
+)
+from wetware.work.core.replicas import (
+    REPLICA_PREFIX,
+    SERVICE_KEY,
+    SURGE_SLOT_OFFSET,
+    VERSION_PREFIX,
+    Replica,
+    Service,
+    Version,
+)
+from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
+from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
 from wetware.work.job_records import read_result
 
 if TYPE_CHECKING:
@@ -124,21 +149,21 @@ class Group:
         self.functions = Table()
         self.attempts: dict[str, bytes] = {}  # decoded only for the jobs that are listed
         self.last_activity = 0.0
-        self.schedules: dict[str, Times] = {}
+        self.schedules: dict[str, Timetable] = {}
         self.last_runs: dict[str, str] = {}  # the key of each schedule's latest job
-        self.reasons: dict[str, Waiting] = {}
+        self.reasons: dict[str, WaitingReason] = {}
         self.waits: dict[str, list[Wait]] = {}  # the requests of each function to people
         self.warnings: dict[str, list[str]] = {}  # why a function's requests may never be answered
         self.service: Service | None = None
         self.service_changed = 0.0
         self.placement: dict[int, list[str]] = {}  # the `where` of each version
-        self.replicas: dict[int, Copy] = {}
+        self.replicas: dict[int, Replica] = {}
         self.exit_times: dict[int, float] = {}
 
     @property
     def has_program(self) -> bool:
         """True if the queue has a program."""
-        return (USE, "") in self.records or (PROGRAM, "") in self.records
+        return (QUEUE_CONFIG_KEY, "") in self.records or (PROGRAM_KEY, "") in self.records
 
     @property
     def is_queue(self) -> bool:
@@ -148,14 +173,16 @@ class Group:
     def last_attempt(self, key: str) -> tuple[str, float, str]:
         """Return the node, the end (or else the start) and the error of a job's last attempt, if known."""
         with contextlib.suppress(*_READ_ERRORS):
-            _, node, started, ended, error = Runs.read(self.attempts[key]).attempts[-1]
+            _, node, started, ended, error = AttemptHistory.read(self.attempts[key]).attempts[-1]
             return str(node)[:MAX_DETAIL_LENGTH], _finite(ended or started), str(error)[:MAX_DETAIL_LENGTH]
         return "", 0.0, ""
 
     def approvals(self) -> Iterator[Wait]:
         """Yield the requests to people that have no answer yet."""
         for name, waits in self.waits.items():
-            yield from (wait for wait in waits if (ANSWER, f"{name}/{wait.number}") not in self.records)
+            yield from (
+                wait for wait in waits if (ANSWER_PREFIX, f"{name}/{wait.number}") not in self.records
+            )
 
 
 class Counters:
@@ -194,23 +221,32 @@ class WorkIndex:
 
     def apply(self, key: str, value: bytes | None, version: int, now: float) -> None:
         """Apply a change of a record. A `value` of None is a deletion."""
-        if key.startswith(HOLDERS):
-            number = int(key.removeprefix(HOLDERS))
+        if key.startswith(LEASE_HOLDER_PREFIX):
+            number = int(key.removeprefix(LEASE_HOLDER_PREFIX))
             if value is None:
                 self.holders.pop(number, None)
             else:
                 self.holders[number] = value.decode(errors="replace")
             return
-        if (place := Place.of(key)) is None:
+        if (place := RecordKey.parse(key)) is None:
             return
         groups = self.accounts.setdefault(place.account, {})
         if (group := groups.get(place.name)) is None:
             group = groups[place.name] = Group(place.account, place.name)
-        if place.kind in (JOB, DONE, FUNCTION, ENDED):
+        if place.kind in (JOB_PREFIX, DONE_PREFIX, FUNCTION_PREFIX, RESULT_PREFIX):
             self._apply_task(group, place, value, version, now)
-        elif place.kind == RUNS:
+        elif place.kind == ATTEMPT_HISTORY_PREFIX:
             _assign(group.attempts, place.key, value)
-        elif place.kind in (USE, PROGRAM, ANSWER, SERVICE, VERSION, COPY, EVERY, WAITING):
+        elif place.kind in (
+            QUEUE_CONFIG_KEY,
+            PROGRAM_KEY,
+            ANSWER_PREFIX,
+            SERVICE_KEY,
+            VERSION_PREFIX,
+            REPLICA_PREFIX,
+            SCHEDULE_PREFIX,
+            WAITING_PREFIX,
+        ):
             (group.records.discard if value is None else group.records.add)((place.kind, place.key))
             with contextlib.suppress(*_READ_ERRORS):
                 self._apply_other(group, place, value, now)
@@ -219,10 +255,12 @@ class WorkIndex:
             if not groups:
                 del self.accounts[place.account]
 
-    def _apply_task(self, group: Group, place: Place, value: bytes | None, version: int, now: float) -> None:
-        table = group.jobs if place.kind in (JOB, DONE) else group.functions
-        is_result, old = place.kind in (DONE, ENDED), table.entries.get(place.key)
-        if place.kind == FUNCTION:
+    def _apply_task(
+        self, group: Group, place: RecordKey, value: bytes | None, version: int, now: float
+    ) -> None:
+        table = group.jobs if place.kind in (JOB_PREFIX, DONE_PREFIX) else group.functions
+        is_result, old = place.kind in (DONE_PREFIX, RESULT_PREFIX), table.entries.get(place.key)
+        if place.kind == FUNCTION_PREFIX:
             group.waits.pop(place.key, None)
             group.warnings.pop(place.key, None)
         if value is None:
@@ -234,7 +272,7 @@ class WorkIndex:
         try:
             if is_result:
                 entry = self._result(place, value, version)
-            elif place.kind == JOB:
+            elif place.kind == JOB_PREFIX:
                 entry = _job(Job.read(value), old, version, now)
             else:
                 entry = _function(group, place, Function.read(value), version, now)
@@ -247,13 +285,13 @@ class WorkIndex:
         if group.schedules and (schedule := schedule_of(place.key)) in group.schedules:
             group.last_runs[schedule] = max(group.last_runs.get(schedule, ""), place.key)
 
-    def _result(self, place: Place, value: bytes, version: int) -> Entry:
-        ended = Ended.read(value) if place.kind == ENDED else Ended(value)
+    def _result(self, place: RecordKey, value: bytes, version: int) -> Entry:
+        ended = FunctionOutcome.read(value) if place.kind == RESULT_PREFIX else FunctionOutcome(value)
         result = read_result("", version, ended.result)
         state = "done" if result.ok else "cancelled" if isinstance(result.reason, Killed) else "failed"
         if self.counters is not None:
-            (self.counters.functions if place.kind == ENDED else self.counters.jobs)[state] += 1
-            if place.kind == DONE and 0 < result.seconds < math.inf:
+            (self.counters.functions if place.kind == RESULT_PREFIX else self.counters.jobs)[state] += 1
+            if place.kind == DONE_PREFIX and 0 < result.seconds < math.inf:
                 self.counters.job_seconds.observe(result.seconds)
         detail = ""
         if state == "failed":
@@ -261,19 +299,19 @@ class WorkIndex:
             detail = (result.exit_code and last_line(result.stderr)) or str(result.reason)[:MAX_DETAIL_LENGTH]
         return Entry(state, version, int(result.begun), _finite(ended.at), detail)
 
-    def _apply_other(self, group: Group, place: Place, value: bytes | None, now: float) -> None:
-        if place.kind == SERVICE:
+    def _apply_other(self, group: Group, place: RecordKey, value: bytes | None, now: float) -> None:
+        if place.kind == SERVICE_KEY:
             service = None if value is None else Service.read(value)
             # The numbers of all accounts are added up, so an absurd one would break everybody's metrics.
-            valid = service is not None and 0 <= service.copies <= SECOND_SLOTS
+            valid = service is not None and 0 <= service.copies <= SURGE_SLOT_OFFSET
             group.service, group.service_changed = service if valid else None, now
-        elif place.kind == VERSION:
+        elif place.kind == VERSION_PREFIX:
             where = None if value is None else [str(each) for each in Version.read(value).where]
             _assign(group.placement, place.number, where)
-        elif place.kind == WAITING:
-            _assign(group.reasons, place.key, None if value is None else Waiting.read(value))
-        elif place.kind == COPY:
-            old, new = group.replicas.get(place.number), None if value is None else Copy.read(value)
+        elif place.kind == WAITING_PREFIX:
+            _assign(group.reasons, place.key, None if value is None else WaitingReason.read(value))
+        elif place.kind == REPLICA_PREFIX:
+            old, new = group.replicas.get(place.number), None if value is None else Replica.read(value)
             _assign(group.replicas, place.number, new)
             if new is None:
                 group.exit_times.pop(place.number, None)
@@ -282,12 +320,12 @@ class WorkIndex:
                 group.exit_times[place.number] = now
                 if self.counters is not None:
                     self.counters.restarts += 1
-        elif place.kind == EVERY:
+        elif place.kind == SCHEDULE_PREFIX:
             before = group.schedules.pop(place.key, None)
             if value is None:
                 group.last_runs.pop(place.key, None)
                 return
-            after = group.schedules[place.key] = Times.read(value)
+            after = group.schedules[place.key] = Timetable.read(value)
             if before is not None and self.counters is not None:
                 self.counters.missed_runs += _missed_runs(before, after)
 
@@ -321,8 +359,8 @@ def _job(job: Job, old: Entry | None, version: int, now: float) -> Entry:
     return Entry("waiting", version, job.begun, max(since, _finite(job.due)))
 
 
-def _function(group: Group, place: Place, function: Function, version: int, now: float) -> Entry:
-    waits = waits_in(place, function)
+def _function(group: Group, place: RecordKey, function: Function, version: int, now: float) -> Entry:
+    waits = open_waits(place, function)
     if to_people := [wait for wait in waits if wait.to and math.isfinite(wait.since)]:
         group.waits[place.key] = to_people
         if function.warnings:
@@ -336,7 +374,7 @@ def _function(group: Group, place: Place, function: Function, version: int, now:
     return Entry("waiting", version, time=now)
 
 
-def _missed_runs(before: Times, after: Times) -> int:
+def _missed_runs(before: Timetable, after: Timetable) -> int:
     """Return how many of the times that a schedule has just passed got no job."""
     if (before.every, before.cron, before.zone) != (after.every, after.cron, after.zone):
         return 0
@@ -346,5 +384,5 @@ def _missed_runs(before: Times, after: Times) -> int:
         passed, due = 0, before.due
         with contextlib.suppress(Exception):  # the cron library has its own errors for a damaged line
             while due < after.due and passed < MAX_COUNTED_RUNS:
-                passed, due = passed + 1, before.after(due)
+                passed, due = passed + 1, before.next_run_after(due)
     return min(max(passed - max(after.begun - before.begun, 0), 0), MAX_COUNTED_RUNS)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.work.core.functions import FUNCTION
-from wetware.work.core.records import JOB
-from wetware.work.core.replicas import COPY
-from wetware.work.core.timetable import EVERY
+from wetware.work.core.functions import FUNCTION_PREFIX
+from wetware.work.core.records import JOB_PREFIX
+from wetware.work.core.replicas import REPLICA_PREFIX
+from wetware.work.core.timetable import SCHEDULE_PREFIX
 from wetware.work.monitor.index import last_line
 
 if TYPE_CHECKING:
@@ -63,21 +63,21 @@ def find_problems(index: WorkIndex, account: str | None, now: float) -> list[Pro
             problems += _function_problems(group)
         for key, schedule in group.schedules.items():
             if schedule.due < now - OVERDUE_AFTER_SECONDS:
-                reason = _refusal(group, EVERY, key) or "no node has added its job"
+                reason = _refusal_reason(group, SCHEDULE_PREFIX, key) or "no node has added its job"
                 target = "schedule", group.account, group.name, key
                 problems.append(Problem("overdue_schedule", f"Schedule {key} is overdue", reason, target))
     return sorted(problems, key=lambda problem: KINDS.index(problem.kind))
 
 
-def _refusal(group: Group, kind: str, key: str) -> str:
+def _refusal_reason(group: Group, kind: str, key: str) -> str:
     return next((str(each) for each in group.reasons.values() if each.covers(kind, key)), "")
 
 
 def waiting_reason(group: Group, kind: str, key: str) -> str:
     """Return why a waiting job or function does not start, or "" if no obstacle is known."""
-    if kind == JOB and not group.has_program:
+    if kind == JOB_PREFIX and not group.has_program:
         return "the queue has no program: set one with `ww job use`"
-    return _refusal(group, kind, key)
+    return _refusal_reason(group, kind, key)
 
 
 def _plural(count: int, noun: str) -> str:
@@ -100,7 +100,7 @@ def _service_problems(index: WorkIndex, group: Group, now: float) -> Iterator[Pr
         title = f"Service {group.name} is in a crash loop"
         yield Problem("crash_loop", title, f"{worst.ends} exits in a row; last: {cause}", target)
     elif ready < service.copies:
-        causes = [_refusal(group, COPY, str(slot)) for slot in group.replicas]
+        causes = [_refusal_reason(group, REPLICA_PREFIX, str(slot)) for slot in group.replicas]
         causes += [replica.why for replica in group.replicas.values() if not replica.ready]
         if where := group.placement.get(service.version):
             causes.append(f"it needs a node where {' and '.join(where)}")
@@ -121,7 +121,7 @@ def _queue_problems(group: Group, now: float) -> Iterator[Problem]:
     # If jobs are running, a refusal by one node only means that the others do the work.
     if (oldest := jobs.longest_waiting(now)) is not None and not jobs.count("running"):
         since, key = oldest
-        reason = jobs.entries[key].detail or waiting_reason(group, JOB, key)
+        reason = jobs.entries[key].detail or waiting_reason(group, JOB_PREFIX, key)
         if not reason and now > max(since, group.last_activity) + STALLED_AFTER_SECONDS:
             reason = "no node has started a job for 15 minutes: check the queue's rate and the nodes' load"
         if reason:
@@ -138,9 +138,11 @@ def _function_problems(group: Group) -> Iterator[Problem]:
         yield Problem("failed_functions", title, f"{name}: {entry.detail}", (*prefix, name), entry.time)
     blocked = {}
     for reason in group.reasons.values():
-        if reason.task.startswith(FUNCTION):
+        if reason.task.startswith(FUNCTION_PREFIX):
             # A reason without a name applies to all functions of the account.
-            for name in [key] if (key := reason.task.removeprefix(FUNCTION)) else functions.keys("waiting"):
+            for name in (
+                [key] if (key := reason.task.removeprefix(FUNCTION_PREFIX)) else functions.keys("waiting")
+            ):
                 if name in functions.entries and functions.entries[name].state in ("waiting", "suspended"):
                     blocked[name] = reason
     if blocked:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.base.metrics import Metric
 from wetware.errors import LocalError
-from wetware.work.core.functions import FUNCTION
-from wetware.work.core.records import JOB
+from wetware.work.core.functions import FUNCTION_PREFIX
+from wetware.work.core.records import JOB_PREFIX
 from wetware.work.monitor.index import FUNCTION_STATES, JOB_STATES, schedule_of
 from wetware.work.monitor.problems import KINDS, find_problems, waiting_reason
 
@@ -174,7 +174,7 @@ def _task_page(
 
 
 def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
-    entry, kind = table.entries[key], JOB if table is group.jobs else FUNCTION
+    entry, kind = table.entries[key], JOB_PREFIX if table is group.jobs else FUNCTION_PREFIX
     row = {
         "account": group.account,
         "name": key,
@@ -186,7 +186,7 @@ def _task_row(index: WorkIndex, group: Group, table: Table, key: str) -> Row:
     }
     if entry.state == "waiting" and not entry.detail:
         row["detail"] = waiting_reason(group, kind, key)[:MAX_TEXT_LENGTH]
-    if kind == JOB and entry.attempts:
+    if kind == JOB_PREFIX and entry.attempts:
         node, time, error = group.last_attempt(key)
         row["detail"] = row["detail"] or error
         if entry.state != "waiting":

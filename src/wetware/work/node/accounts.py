@@ -12,7 +12,7 @@ from wetware.kv.client import Store
 from wetware.services.outbound.grants import HTTP
 from wetware.serving.core.addresses import AddressGrants
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import WORK, Place
+from wetware.work.core.records import WORK_PREFIX, RecordKey
 from wetware.work.function_questions import may_see_questions
 from wetware.work.node.secret_store import SECRETS
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from wetware.kv.server import StoreHandle, StoreService
     from wetware.schema.core_capnp import Session_Builder
     from wetware.serving.settings import Serve
-    from wetware.work.node.secret_store import KeptSecrets
+    from wetware.work.node.secret_store import SecretStore
 
 __all__ = ["WorkAccounts"]
 
@@ -49,7 +49,7 @@ class WorkAccounts:
         policy: Policy,
         sessions: AccountSessions,
         service: StoreService[PeerId],
-        secrets: KeptSecrets,
+        secrets: SecretStore,
         serve: Collection[str],
     ) -> None:
         self._serve = serve
@@ -76,13 +76,15 @@ class WorkAccounts:
         """Apply the limits of a reloaded policy to the records that exist."""
         for account in self.quota.reload_limits():
             with contextlib.suppress(WetwareError):  # the worker counts again when the store is back
-                async for item in Store(self._service.own("")).items(f"{WORK}{account}/"):
-                    if (place := Place.of(item.key)) is not None:
-                        self.quota.take(place, item.value)
+                async for item in Store(self._service.internal_handle("")).items(f"{WORK_PREFIX}{account}/"):
+                    if (place := RecordKey.parse(item.key)) is not None:
+                        self.quota.record_change(place, item.value)
 
     def records(self, account: PeerId) -> StoreHandle:
         """Return an account's handle for its records of work."""
-        return self._service.own(f"{WORK}{account}/", account, partial(self.quota.admit, str(account)))
+        return self._service.internal_handle(
+            f"{WORK_PREFIX}{account}/", account, partial(self.quota.admit, str(account))
+        )
 
     def grant(self, account: str) -> Grant:
         """Return what the policy grants to an account."""
@@ -111,10 +113,10 @@ class WorkAccounts:
         """Return whether the node grants the address of a web application."""
         return bool(self._serve) and AddressGrants.parse(self._serve).permits(settings.place)
 
-    def can_be_asked(self, account: str, person: str) -> bool:
+    def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
         asker = PeerId.parse(account)
-        recipient = asker if self._policy.is_called(asker, person) else self._policy.names.get(person)
+        recipient = asker if self._policy.has_name(asker, person) else self._policy.names.get(person)
         with contextlib.suppress(LocalError):
             recipient = recipient or PeerId.parse(person)
         if recipient is None or (grant := self._policy.grant_of(recipient)) is None:
@@ -124,4 +126,6 @@ class WorkAccounts:
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:
         """Return an account's HTTP capability, with secret headers by host. Raises if HTTP is not granted."""
         peer = PeerId.parse(account)
-        return self._sessions.prepared(peer, self._policy.decide(peer), HTTP, lambda lent: lent.add(headers))
+        return self._sessions.prepare_capability(
+            peer, self._policy.decide(peer), HTTP, lambda lent: lent.add(headers)
+        )

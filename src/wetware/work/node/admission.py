@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
-from wetware.host.spawn_limits import most_of
+from wetware.host.spawn_limits import max_limits_for
 from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
 from wetware.serving.settings import Serve
@@ -122,9 +122,9 @@ class Admission:
                     f"this node does not grant the address {settings.address}: start it with "
                     f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
                 )
-        return clamp_limits(asked, most_of(grant.limits))
+        return clamp_limits(asked, max_limits_for(grant.limits))
 
-    async def refusal(self, account: str, spec: Mapping[str, Any]) -> str:
+    async def refusal_reason(self, account: str, spec: Mapping[str, Any]) -> str:
         """Return why this node would refuse work with these arguments, or "" if it would accept it."""
         try:
             self.check(account, spec)
@@ -138,6 +138,6 @@ class Admission:
             return f"invalid arguments: {error}"
         return ""
 
-    def can_be_asked(self, account: str, person: str) -> bool:
+    def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
-        return self._accounts.can_be_asked(account, person)
+        return self._accounts.may_approve(account, person)

@@ -1,4 +1,4 @@
-"""Maintains the stored attempts of a job or a durable function (`Runs`)."""
+"""Maintains the stored attempts of a job or a durable function (`AttemptHistory`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import LocalError
 from wetware.process.reasons import NodeLost
-from wetware.work.core.records import Runs
+from wetware.work.core.records import AttemptHistory
 
 if TYPE_CHECKING:
     from wetware.kv.core.transaction import Item
@@ -27,38 +27,38 @@ MAX_STORED_ATTEMPTS: Final = 20
 MAX_ERROR_LENGTH: Final = 500
 
 
-def read_stored_attempts(item: Item | None) -> Runs:
+def read_stored_attempts(item: Item | None) -> AttemptHistory:
     """Return the well-formed attempts in a record. An account can write anything into its records."""
     try:
-        runs = Runs() if item is None else Runs.read(item.value)
+        runs = AttemptHistory() if item is None else AttemptHistory.read(item.value)
     except LocalError:
-        runs = Runs()
+        runs = AttemptHistory()
     attempts = [a for a in runs.attempts if isinstance(a, list) and len(a) == 5 and isinstance(a[0], int)]
-    return Runs(attempts, trace=runs.trace)
+    return AttemptHistory(attempts, trace=runs.trace)
 
 
-def mark_lost_attempts(runs: Runs) -> Runs:
+def mark_lost_attempts(runs: AttemptHistory) -> AttemptHistory:
     """Mark each unfinished attempt as failed because its node was lost."""
     return replace(runs, attempts=[a if a[3] else [*a[:4], str(NodeLost(a[1]))] for a in runs.attempts])
 
 
-def start_attempt(runs: Runs, number: int, node: str, now: float) -> Runs:
+def start_attempt(runs: AttemptHistory, number: int, node: str, now: float) -> AttemptHistory:
     """Append a new attempt, and drop the oldest ones beyond the limit."""
     return replace(runs, attempts=[*runs.attempts, [number, node, now, 0.0, ""]][-MAX_STORED_ATTEMPTS:])
 
 
-def end_attempt(runs: Runs, error: str, now: float) -> Runs:
+def end_attempt(runs: AttemptHistory, error: str, now: float) -> AttemptHistory:
     """End the last attempt; `error` is empty if it succeeded."""
     last = [[*attempt[:3], now, error[:MAX_ERROR_LENGTH]] for attempt in runs.attempts[-1:]]
     return replace(runs, attempts=[*runs.attempts[:-1], *last])
 
 
-def drop_last_attempt(runs: Runs) -> Runs:
+def drop_last_attempt(runs: AttemptHistory) -> AttemptHistory:
     """Drop the last attempt, whose program never started."""
     return replace(runs, attempts=runs.attempts[:-1])
 
 
-def last_node(runs: Runs) -> str:
+def last_node(runs: AttemptHistory) -> str:
     """Return the node of the last attempt; empty if that is unknown, or the attempt has ended."""
     return str(runs.attempts[-1][1]) if runs.attempts and not runs.attempts[-1][3] else ""
 

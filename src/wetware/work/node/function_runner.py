@@ -27,33 +27,33 @@ from wetware.process.reasons import Limit, Trapped
 from wetware.sandbox import tracing
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.functions import (
-    ANSWER,
-    ATTEMPTS,
-    CANCEL,
-    DIGEST,
-    EARLY,
-    ENDED,
-    FUNCTION,
-    GIVEN,
+    ANSWER_PREFIX,
+    ATTEMPTS_PREFIX,
+    CANCEL_PREFIX,
+    DEFINITION_PREFIX,
+    DIGEST_PREFIX,
+    EARLY_ANSWER_PREFIX,
+    FUNCTION_PREFIX,
     MAX_FUNCTIONS,
+    RESULT_PREFIX,
     RESULT_RETENTION_SECONDS,
-    STATE,
-    Ended,
+    STATE_PREFIX,
     Function,
-    Given,
+    FunctionDefinition,
+    FunctionOutcome,
     State,
 )
-from wetware.work.core.records import Place
-from wetware.work.core.schedule import Bounds
+from wetware.work.core.records import RecordKey
+from wetware.work.core.schedule import QueueLimits
 from wetware.work.node.attempts import mark_lost_attempts, read_stored_attempts, start_attempt
-from wetware.work.node.function_turn import Turn
+from wetware.work.node.function_turn import FunctionTurn
 from wetware.work.node.task_runner import Claim, TaskRunner
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.sandbox.snapshots.session_store import SessionStore
-    from wetware.work.core.schedule import Choice
+    from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
     from wetware.work.node.worker import Worker
 
@@ -83,8 +83,14 @@ class FunctionRunner(TaskRunner[Function]):
         ending: the functions whose results this node is writing.
     """
 
-    kind: ClassVar[str] = FUNCTION
-    follows: ClassVar[tuple[str, ...]] = (ENDED, ANSWER, EARLY, CANCEL, STATE)
+    kind: ClassVar[str] = FUNCTION_PREFIX
+    follows: ClassVar[tuple[str, ...]] = (
+        RESULT_PREFIX,
+        ANSWER_PREFIX,
+        EARLY_ANSWER_PREFIX,
+        CANCEL_PREFIX,
+        STATE_PREFIX,
+    )
     record: ClassVar[type[Function]] = Function
 
     def __init__(
@@ -97,13 +103,13 @@ class FunctionRunner(TaskRunner[Function]):
         super().__init__(worker, room or 2 * (os.cpu_count() or 1))
         self.session = session
         self.sessions = sessions
-        self._function_records: dict[Place, tuple[Function, int]] = {}
-        self._messages: defaultdict[Place, set[str]] = defaultdict(set)
-        self._states: dict[Place, str] = {}
+        self._function_records: dict[RecordKey, tuple[Function, int]] = {}
+        self._messages: defaultdict[RecordKey, set[str]] = defaultdict(set)
+        self._states: dict[RecordKey, str] = {}
         self._release_tasks: set[asyncio.Task[None]] = set()
-        self.staying: set[Place] = set()
-        self.ending: set[Place] = set()
-        self._finish_times: dict[Place, float] = {}
+        self.staying: set[RecordKey] = set()
+        self.ending: set[RecordKey] = set()
+        self._finish_times: dict[RecordKey, float] = {}
         self._counts = Counter[str]()  # the number of functions of each account, by queue
 
     @property
@@ -122,14 +128,14 @@ class FunctionRunner(TaskRunner[Function]):
         for place in self._states.keys() - self._function_records.keys():  # ended while changes were missed
             self._state_changed(place, "")
 
-    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
+    def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
         name, _, rest = place.key.partition("/")
-        function = place._replace(kind=FUNCTION, key=name)
-        if place.kind == ENDED:
+        function = place._replace(kind=FUNCTION_PREFIX, key=name)
+        if place.kind == RESULT_PREFIX:
             self._finish_times.pop(place, None)
             if value is not None:
-                self._finish_times[place] = Ended.read(value).at
-        elif place.kind == STATE:
+                self._finish_times[place] = FunctionOutcome.read(value).at
+        elif place.kind == STATE_PREFIX:
             self._state_changed(function, "" if value is None else State.read(value).cid)
         elif value is None:
             self._messages.get(function, set()).discard(f"{place.kind}{rest}")
@@ -138,25 +144,25 @@ class FunctionRunner(TaskRunner[Function]):
             if function in self._function_records:
                 self._schedule(function)
 
-    def answers(self, place: Place, task: Function) -> tuple[set[str], set[str]]:
+    def answers(self, place: RecordKey, task: Function) -> tuple[set[str], set[str]]:
         """Return two sets of wait numbers: the waits with an answer, and the waits with an early answer."""
         messages = self._messages.get(place, ())
 
-        def below(prefix: str) -> set[str]:
+        def keys_under(prefix: str) -> set[str]:
             return {each.removeprefix(prefix) for each in messages if each.startswith(prefix)}
 
-        return below(ANSWER), below(f"{EARLY}{task.start_id}/")
+        return keys_under(ANSWER_PREFIX), keys_under(f"{EARLY_ANSWER_PREFIX}{task.start_id}/")
 
-    def is_cancelled(self, place: Place, task: Function) -> bool:
+    def is_cancelled(self, place: RecordKey, task: Function) -> bool:
         """Return True if this start of the function was cancelled."""
-        return f"{CANCEL}{task.start_id}" in self._messages.get(place, ())
+        return f"{CANCEL_PREFIX}{task.start_id}" in self._messages.get(place, ())
 
-    def has_answer(self, place: Place, task: Function) -> bool:
+    def has_answer(self, place: RecordKey, task: Function) -> bool:
         """Return True if one of the function's waits has an answer."""
         answers, early = self.answers(place, task)
         return any(task.is_answered(number, answers, early) for number in task.asks)
 
-    def _state_changed(self, place: Place, cid: str) -> None:
+    def _state_changed(self, place: RecordKey, cid: str) -> None:
         """Release this node's replica of the previous saved state."""
         previous = self._states.pop(place, "")
         if cid:
@@ -180,7 +186,7 @@ class FunctionRunner(TaskRunner[Function]):
         if self._release_tasks:
             await asyncio.wait(self._release_tasks)
 
-    def on_task(self, place: Place, task: Function | None, version: int) -> None:
+    def on_task(self, place: RecordKey, task: Function | None, version: int) -> None:
         self._counts[place.queue] += (task is not None) - (place in self._function_records)
         if task is None:
             self._function_records.pop(place, None)
@@ -190,12 +196,12 @@ class FunctionRunner(TaskRunner[Function]):
                     execution.cancel()
         else:
             self._function_records[place] = task, version
-            self.schedule.use(place.queue, Bounds(MAX_ATTEMPTS_PER_TURN))
+            self.schedule.set_queue_limits(place.queue, QueueLimits(MAX_ATTEMPTS_PER_TURN))
         super().on_task(place, task, version)
         if task is not None:
             self._schedule(place)
 
-    def _schedule(self, place: Place) -> None:
+    def _schedule(self, place: RecordKey) -> None:
         """Make a suspended function due if it has an answer or was cancelled."""
         task, version = self._function_records[place]
         if self.is_cancelled(place, task):
@@ -205,15 +211,15 @@ class FunctionRunner(TaskRunner[Function]):
             self.schedule.put(place, replace(task, due=0.0), version)
 
     # --- running
-    async def check_task(self, place: Place, task: Function) -> None:
+    async def check_task(self, place: RecordKey, task: Function) -> None:
         admission = self.worker.admission
         if admission is not None and not self.is_cancelled(place, task):
-            given = await self.worker.read(str(place._replace(kind=GIVEN)))
+            given = await self.worker.read(str(place._replace(kind=DEFINITION_PREFIX)))
             if given is not None:
-                admission.check(place.account, Given.read(given.value).spec)
+                admission.check(place.account, FunctionDefinition.read(given.value).spec)
 
-    async def prepare_claim(self, place: Place, task: Function) -> Claim:
-        key = str(place._replace(kind=ATTEMPTS))
+    async def prepare_claim(self, place: RecordKey, task: Function) -> Claim:
+        key = str(place._replace(kind=ATTEMPTS_PREFIX))
         needed = task.turn or task.begun or tracing.is_enabled()  # a new record has only the trace link
         runs = mark_lost_attempts(read_stored_attempts(await self.worker.read(key) if needed else None))
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1
@@ -224,8 +230,8 @@ class FunctionRunner(TaskRunner[Function]):
     def claimed(self, task: Function) -> Function:
         return replace(super().claimed(task.upgraded()), stays=[])
 
-    async def do(self, place: Place, task: Function, version: int) -> None:
-        turn = Turn(self, place, task, version)
+    async def run_task(self, place: RecordKey, task: Function, version: int) -> None:
+        turn = FunctionTurn(self, place, task, version)
         await self._delete_expired_results()
         if not task.turn and (count := self._counts[place.queue]) > MAX_FUNCTIONS:
             await turn.end(Limit("functions", count, MAX_FUNCTIONS))
@@ -249,10 +255,16 @@ class FunctionRunner(TaskRunner[Function]):
         old = [place for place, at in self._finish_times.items() if at < long_ago][: MAX_KEYS // 3]
         if old:
             await self.worker.write(
-                {}, {}, [str(at._replace(kind=kind)) for at in old for kind in (ENDED, DIGEST, ATTEMPTS)]
+                {},
+                {},
+                [
+                    str(at._replace(kind=kind))
+                    for at in old
+                    for kind in (RESULT_PREFIX, DIGEST_PREFIX, ATTEMPTS_PREFIX)
+                ],
             )
 
-    async def give_up(self, choice: Choice, task: Function) -> None:
-        turn = Turn(self, choice.place, task, choice.version)
+    async def give_up(self, choice: ClaimCandidate, task: Function) -> None:
+        turn = FunctionTurn(self, choice.place, task, choice.version)
         await turn.give_up(choice.holder)
         self.ending.discard(choice.place)

@@ -17,7 +17,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.errors import ClosedError, LimitError, NodeLostError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION
 from wetware.process.reasons import Killed, NodeLost, Shutdown, Trapped
@@ -26,24 +26,24 @@ from wetware.sandbox.result import Result
 from wetware.services.blobs.client import blobs_of
 from wetware.wasm.limits import Limits
 from wetware.work.core.functions import (
-    ANSWER,
-    ATTEMPTS,
+    ANSWER_PREFIX,
+    ATTEMPTS_PREFIX,
     BUILT_IN_NAMES,
-    CANCEL,
-    EARLY,
-    ENDED,
-    FUNCTION,
-    GIVEN,
-    STATE,
-    Ended,
+    CANCEL_PREFIX,
+    DEFINITION_PREFIX,
+    EARLY_ANSWER_PREFIX,
+    FUNCTION_PREFIX,
+    RESULT_PREFIX,
+    STATE_PREFIX,
     Function,
-    Given,
+    FunctionDefinition,
+    FunctionOutcome,
     Report,
     State,
     idempotency_key_of,
     wait_number,
 )
-from wetware.work.core.records import HOLDERS, Place, Runs
+from wetware.work.core.records import LEASE_HOLDER_PREFIX, AttemptHistory, RecordKey
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.account_node import AccountNode
 from wetware.work.node.attempts import (
@@ -66,7 +66,7 @@ if TYPE_CHECKING:
     from wetware.work.node.function_runner import FunctionRunner
     from wetware.work.node.names import AccountSession
 
-__all__ = ["Turn"]
+__all__ = ["FunctionTurn"]
 
 REPORT_INTERVAL_SECONDS: Final = 1.0
 """How often a function that cannot be suspended receives new answers and reports what blocks it."""
@@ -103,20 +103,20 @@ class Session(Interpreter):
         await self.run(f"from wetware.guest.functions import {', '.join(names)}", timeout=NO_TIMEOUT_SECONDS)
         self._count = 0
 
-    async def offered(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
+    async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
         """Save the session provisionally, until a stored record references it.
 
         Raises the errors of `save`.
         """
         return await sessions.offer(await self._take_state(), account, previous)
 
-    def place(self) -> str:
+    def sleep_location(self) -> str:
         """Return the line of the function's latest long `time.sleep`; empty if there was none."""
         found = _SLEEP_MARKER.findall(self._errors)
         return found[-1].decode(errors="replace") if found else ""
 
 
-class Turn:
+class FunctionTurn:
     """One turn of a function: from its saved state to the next one, or to its result.
 
     Args:
@@ -126,18 +126,18 @@ class Turn:
         version: the version of that record.
     """
 
-    def __init__(self, runner: FunctionRunner, place: Place, task: Function, version: int) -> None:
+    def __init__(self, runner: FunctionRunner, place: RecordKey, task: Function, version: int) -> None:
         self._runner = runner
         self._worker = runner.worker
         self._place = place
         self._task = task
         self._fence = task.fence or version
         self._version = version
-        self._definition = Given()
+        self._definition = FunctionDefinition()
         self._state = State()
-        self._runs = Runs()
+        self._runs = AttemptHistory()
         self._traced: Traced | None = None
-        self._attempts_key = str(place._replace(kind=ATTEMPTS))
+        self._attempts_key = str(place._replace(kind=ATTEMPTS_PREFIX))
         self._last_wait = task.waits
         self._cancel_deadline = math.inf  # finite once the cancellation was delivered
 
@@ -211,7 +211,7 @@ class Turn:
             f"node {self._worker.name} knows no account {person[:100]!r} that may answer this function: "
             "check the name, and the grant 'questions' in the node's policy"
             for person in dict.fromkeys(person for person, _ in report.asks.values())
-            if person and not admission.can_be_asked(account, person)
+            if person and not admission.may_approve(account, person)
         ]
         for warning in warnings:
             if warning not in self._task.warnings:
@@ -272,9 +272,9 @@ class Turn:
     async def _read(self) -> None:
         """Load the function's attempts, source and arguments, and its last saved state."""
         self._runs = read_stored_attempts(await self._worker.read(self._attempts_key))
-        if (found := await self._worker.read(str(self._place._replace(kind=GIVEN)))) is not None:
-            self._definition = Given.read(found.value)
-        if (found := await self._worker.read(str(self._place._replace(kind=STATE)))) is not None:
+        if (found := await self._worker.read(str(self._place._replace(kind=DEFINITION_PREFIX)))) is not None:
+            self._definition = FunctionDefinition.read(found.value)
+        if (found := await self._worker.read(str(self._place._replace(kind=STATE_PREFIX)))) is not None:
             self._state = State.read(found.value)
 
     async def _begin(self, python: Session) -> Result:
@@ -307,7 +307,7 @@ class Turn:
 
     def _answer_key(self, number: str, *, early: bool) -> str:
         name = self._place.key
-        rest = f"{EARLY}{name}/{self._task.start_id}" if early else f"{ANSWER}{name}"
+        rest = f"{EARLY_ANSWER_PREFIX}{name}/{self._task.start_id}" if early else f"{ANSWER_PREFIX}{name}"
         return f"{self._place.queue}{rest}/{number}"
 
     async def _run(self, python: Session, source: str, values: dict[str, Any]) -> Result:
@@ -325,7 +325,7 @@ class Turn:
                     deadline = min(deadline, loop.time() + CANCEL_GRACE_SECONDS)
                 if loop.time() > deadline:
                     raise TimeoutError
-                lines = [place] if (place := python.place()) else self._task.lines
+                lines = [place] if (place := python.sleep_location()) else self._task.lines
                 asks = {number: (wait[0], wait[1]) for number, wait in self._task.asks.items()}
                 stays = ["a call that has not returned"]
                 await self._store_report(
@@ -368,7 +368,7 @@ class Turn:
             else:
                 return True
             task = self._task.with_report(report, time.time())
-            retry_at = time.time() + exponential(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+            retry_at = time.time() + exponential_delay(attempt, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
             while time.time() < retry_at:
                 if (
                     time.time() >= report.until
@@ -381,9 +381,14 @@ class Turn:
 
     async def _save(self, python: Session, report: Report) -> None:
         """Save the session, and store what the function waits for."""
-        cid = str(await python.offered(self._runner.sessions, self._place.account, self._state.cid))
+        cid = str(
+            await python.save_provisionally(self._runner.sessions, self._place.account, self._state.cid)
+        )
         task = self._task.suspended(report, time.time(), self._last_wait)
-        state_key, state = str(self._place._replace(kind=STATE)), replace(self._state, cid=cid).content()
+        state_key, state = (
+            str(self._place._replace(kind=STATE_PREFIX)),
+            replace(self._state, cid=cid).content(),
+        )
         stored, early = self._runner.answers(self._place, task)
         used = [
             self._answer_key(number, early=numbers is early)
@@ -474,17 +479,17 @@ class Turn:
             blobs=lambda: blobs_of(self._runner.session(place.account).session),
             name=place.key,
         )
-        expect = {str(place): self._version, **({f"{HOLDERS}{free}": 0} if free else {})}
-        gone = [str(place._replace(kind=kind)) for kind in (FUNCTION, GIVEN, STATE)]
-        gone.append(f"{place.queue}{CANCEL}{place.key}/{self._task.start_id}")
+        expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
+        gone = [str(place._replace(kind=kind)) for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)]
+        gone.append(f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.start_id}")
         error = "" if whole.ok else error_text(reason, "" if result is None else result.stderr)
         if self._traced is not None:
             self._traced.ended(reason, ok=whole.ok)
         runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())
         # `results` expects the attempts to precede the result.
         put = {self._attempts_key: runs.content()}
-        put[str(place._replace(kind=ENDED))] = Ended(content, time.time()).content()
+        put[str(place._replace(kind=RESULT_PREFIX))] = FunctionOutcome(content, time.time()).content()
         if await self._worker.write_when_possible(expect, put, gone, blobs):
             # No further answer can be written now. If this node dies here, `remove` deletes the leftovers.
-            await self._worker.clear(f"{place.queue}{ANSWER}{place.key}/")
-            await self._worker.clear(f"{place.queue}{EARLY}{place.key}/{self._task.start_id}/")
+            await self._worker.clear(f"{place.queue}{ANSWER_PREFIX}{place.key}/")
+            await self._worker.clear(f"{place.queue}{EARLY_ANSWER_PREFIX}{place.key}/{self._task.start_id}/")

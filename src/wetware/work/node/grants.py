@@ -41,7 +41,7 @@ class _SessionAccess:
     async def blobs(self, question: Callable[[Blobs], Awaitable[T]], /) -> T:
         return await question(blobs_of(self._node.session))
 
-    async def refusal(self, spec: Mapping[str, Any], /) -> str:
+    async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         return ""  # a guest has no log to which a warning could go
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from wetware.base import plain_data
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError, NodeLostError, WetwareError
 from wetware.process.reasons import NodeLost, Shutdown, Trapped
 from wetware.sandbox import tracing
@@ -25,24 +25,24 @@ from wetware.sandbox.run import run
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.work.core.records import (
-    DONE,
-    HOLDERS,
-    JOB,
-    OLD,
-    PROGRAM,
-    RUNS,
-    TURN,
-    USE,
+    ATTEMPT_HISTORY_PREFIX,
+    DONE_PREFIX,
+    EXPIRY_PREFIX,
+    JOB_PREFIX,
+    LEASE_HOLDER_PREFIX,
+    PROGRAM_KEY,
+    QUEUE_CLAIM_KEY,
+    QUEUE_CONFIG_KEY,
+    AttemptHistory,
     DamagedRecordError,
     Job,
-    Place,
-    Runs,
+    QueueClaim,
+    QueueConfig,
+    RecordKey,
     Task,
-    Turn,
-    Use,
 )
-from wetware.work.core.records import ITEM as ITEM_BLOB
-from wetware.work.core.schedule import Bounds
+from wetware.work.core.records import ITEM_PREFIX as ITEM_BLOB
+from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import StartError, classify
 from wetware.work.node.attempts import (
     drop_last_attempt,
@@ -63,7 +63,7 @@ if TYPE_CHECKING:
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.result import Result
-    from wetware.work.core.schedule import Choice
+    from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
     from wetware.work.node.worker import Worker
 
@@ -91,8 +91,8 @@ class JobRunner(TaskRunner[Job]):
         room: the maximum number of concurrent jobs; by default two per CPU.
     """
 
-    kind: ClassVar[str] = JOB
-    follows: ClassVar[tuple[str, ...]] = (TURN, USE, PROGRAM)
+    kind: ClassVar[str] = JOB_PREFIX
+    follows: ClassVar[tuple[str, ...]] = (QUEUE_CLAIM_KEY, QUEUE_CONFIG_KEY, PROGRAM_KEY)
     record: ClassVar[type[Job]] = Job
 
     def __init__(
@@ -100,9 +100,9 @@ class JobRunner(TaskRunner[Job]):
     ) -> None:
         super().__init__(worker, room or 2 * (os.cpu_count() or 1))
         self._session = session
-        self._queue_programs: dict[str, dict[str, Use]] = {}
-        self._writing_results: set[Place] = set()
-        self._runs: dict[Place, Runs] = {}  # of the jobs that this node claims or runs
+        self._queue_programs: dict[str, dict[str, QueueConfig]] = {}
+        self._writing_results: set[RecordKey] = set()
+        self._runs: dict[RecordKey, AttemptHistory] = {}  # of the jobs that this node claims or runs
 
     @property
     def free_slots(self) -> int:
@@ -119,14 +119,14 @@ class JobRunner(TaskRunner[Job]):
         except DamagedRecordError as error:
             return _DamagedJob(problem=str(error))
 
-    def has_queue(self, target: Place) -> bool:
+    def has_queue(self, target: RecordKey) -> bool:
         return self._queue_program(target.queue) is not None
 
     def check_queue(self, queue: str) -> None:
         if self.worker.admission is not None and (use := self._queue_program(queue)) is not None:
             self.worker.admission.check(queue.split("/")[1], use.spec)
 
-    def on_task(self, place: Place, task: Job | None, version: int) -> None:
+    def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
         super().on_task(place, task, version)
         if task is None and place not in self._writing_results:  # it was cancelled or removed
             for (each, _), execution in self.running.items():
@@ -135,54 +135,58 @@ class JobRunner(TaskRunner[Job]):
         if task is None or (task.holder and task.holder != self.worker.mine):
             self._runs.pop(place, None)
 
-    async def _stored_runs(self, place: Place, task: Job) -> Runs:
+    async def _stored_attempts(self, place: RecordKey, task: Job) -> AttemptHistory:
         """Return the previous attempts of a job."""
         needed = task.begun or tracing.is_enabled()  # before the first attempt, it has only the trace link
         stored = read_stored_attempts(
-            await self.worker.read(str(place._replace(kind=RUNS))) if needed else None
+            await self.worker.read(str(place._replace(kind=ATTEMPT_HISTORY_PREFIX))) if needed else None
         )
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
-        return mark_lost_attempts(Runs(attempts, task.priority, task.files, stored.trace))
+        return mark_lost_attempts(AttemptHistory(attempts, task.priority, task.files, stored.trace))
 
-    async def prepare_claim(self, place: Place, task: Job) -> Claim:
-        runs, claim = await self._stored_runs(place, task), await super().prepare_claim(place, task)
+    async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
+        runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
         runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.worker.name, time.time())
-        claim.put[str(place._replace(kind=RUNS))] = runs.content()
+        claim.put[str(place._replace(kind=ATTEMPT_HISTORY_PREFIX))] = runs.content()
         return claim
 
     def forget(self) -> None:
         super().forget()
         self._queue_programs = {}
 
-    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
-        if place.kind == TURN:
-            self.schedule.turn(place.queue, 0.0 if value is None else Turn.read(value).until, version)
+    def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
+        if place.kind == QUEUE_CLAIM_KEY:
+            self.schedule.on_queue_claim(
+                place.queue, 0.0 if value is None else QueueClaim.read(value).until, version
+            )
         else:
             uses = self._queue_programs.setdefault(place.queue, {})
             uses.pop(place.kind, None)
             try:
                 if value is not None:
-                    uses[place.kind] = Use.read(value)
+                    uses[place.kind] = QueueConfig.read(value)
             finally:
                 use = self._queue_program(place.queue)
-                bounds = None if use is None else Bounds(use.tries, use.at_once, use.rate)
-                self.schedule.use(place.queue, bounds)
-                self.end_hold(Place(place.queue, JOB))  # the new settings may not have the old obstacle
+                bounds = None if use is None else QueueLimits(use.tries, use.at_once, use.rate)
+                self.schedule.set_queue_limits(place.queue, bounds)
+                self.end_hold(
+                    RecordKey(place.queue, JOB_PREFIX)
+                )  # the new settings may not have the old obstacle
                 self.admits(place)
 
-    def _queue_program(self, queue: str) -> Use | None:
+    def _queue_program(self, queue: str) -> QueueConfig | None:
         """Return the program of a queue.
 
-        `USE` wins, since the oldest clients write it without deleting `PROGRAM`.
+        `QUEUE_CONFIG_KEY` wins, since the oldest clients write it without deleting `PROGRAM_KEY`.
         """
         uses = self._queue_programs.get(queue, {})
-        return uses.get(USE) or uses.get(PROGRAM)
+        return uses.get(QUEUE_CONFIG_KEY) or uses.get(PROGRAM_KEY)
 
-    async def do(self, place: Place, task: Job, version: int) -> None:
+    async def run_task(self, place: RecordKey, task: Job, version: int) -> None:
         use = self._queue_program(place.queue)
-        runs = self._runs.pop(place, None) or await self._stored_runs(place, task)
+        runs = self._runs.pop(place, None) or await self._stored_attempts(place, task)
         if use is None:  # it was removed meanwhile
-            await self._give_back(place, version, task, runs)
+            await self._release_unstarted(place, version, task, runs)
             return
         if (full := self.worker.quota.exceeded(place.account)) is not None:
             await self._fail(place, version, task, end_attempt(runs, str(full), time.time()), full)
@@ -203,7 +207,7 @@ class JobRunner(TaskRunner[Job]):
                 # A missing blob concerns this job alone; a lack of capacity concerns the next one, too.
                 target = place if task.large or task.files else place._replace(key="")
                 self.hold(target, error, partial(self._probe_start, place, task))
-                await self._give_back(place, version, task, runs)
+                await self._release_unstarted(place, version, task, runs)
             return
         if isinstance(result.reason, Shutdown | NodeLost):
             return
@@ -211,7 +215,7 @@ class JobRunner(TaskRunner[Job]):
         self.started(place)
         runs = end_attempt(runs, "" if result.ok else error_text(result.reason, result.stderr), time.time())
         if not result.ok and task.begun < use.tries:
-            due = time.time() + exponential(task.begun - 1, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
+            due = time.time() + exponential_delay(task.begun - 1, FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
             await self._write(place, version, replace(task, holder=0, due=due), runs)
             return
         packed = await pack_result(
@@ -219,7 +223,9 @@ class JobRunner(TaskRunner[Job]):
         )
         await self._end(place, version, task, packed, runs)
 
-    async def _prepare(self, place: Place, task: Job, use: Use) -> tuple[AccountSession, Use, Any]:
+    async def _prepare(
+        self, place: RecordKey, task: Job, use: QueueConfig
+    ) -> tuple[AccountSession, QueueConfig, Any]:
         """Return the account's session, the program with this job's limits and files, and the job's item."""
         if self.worker.admission is not None:
             limits = self.worker.admission.check(place.account, use.spec)
@@ -232,27 +238,34 @@ class JobRunner(TaskRunner[Job]):
             use = replace(use, spec={**use.spec, "files": {**(use.spec.get("files") or {}), **own}})
         return node, use, item
 
-    async def _probe_start(self, place: Place, task: Job) -> None:
+    async def _probe_start(self, place: RecordKey, task: Job) -> None:
         """Check that a deferred job could start, without running it.
 
         Raises the same errors as a real start.
         """
         if (use := self._queue_program(place.queue)) is not None:
             node, use, _ = await self._prepare(place, task, use)
-            await _run_nothing(node, use)
+            await _run_empty_program(node, use)
 
-    async def give_up(self, choice: Choice, task: Job) -> None:
+    async def give_up(self, choice: ClaimCandidate, task: Job) -> None:
         if isinstance(task, _DamagedJob):
-            await self._fail(choice.place, choice.version, Job(), Runs(), Trapped(task.problem))
+            await self._fail(choice.place, choice.version, Job(), AttemptHistory(), Trapped(task.problem))
             return
-        runs = await self._stored_runs(choice.place, task)
+        runs = await self._stored_attempts(choice.place, task)
         reason: ExitReason = NodeLost(last_node(runs) or f"that held lease {choice.holder}")
         if not choice.holder:
             reason = Trapped(f"max_attempts was lowered, and the job has used {task.begun} attempts")
         await self._fail(choice.place, choice.version, task, runs, reason, free=choice.holder)
 
     async def _fail(
-        self, place: Place, version: int, task: Job, runs: Runs, reason: ExitReason, *, free: int = 0
+        self,
+        place: RecordKey,
+        version: int,
+        task: Job,
+        runs: AttemptHistory,
+        reason: ExitReason,
+        *,
+        free: int = 0,
     ) -> None:
         """Fail a job without output or value."""
         packed = PackedResult(
@@ -261,12 +274,19 @@ class JobRunner(TaskRunner[Job]):
         await self._end(place, version, task, packed, runs, free=free)
 
     async def _end(
-        self, place: Place, version: int, task: Job, result: PackedResult, runs: Runs, *, free: int = 0
+        self,
+        place: RecordKey,
+        version: int,
+        task: Job,
+        result: PackedResult,
+        runs: AttemptHistory,
+        *,
+        free: int = 0,
     ) -> None:
         """Replace a job with its result, if its record still has this version."""
-        done, old = str(place._replace(kind=DONE)), str(place._replace(kind=OLD))
-        expect = {str(place): version, **({f"{HOLDERS}{free}": 0} if free else {})}
-        put = {str(place._replace(kind=RUNS)): runs.content(), done: result.content}
+        done, old = str(place._replace(kind=DONE_PREFIX)), str(place._replace(kind=EXPIRY_PREFIX))
+        expect = {str(place): version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
+        put = {str(place._replace(kind=ATTEMPT_HISTORY_PREFIX)): runs.content(), done: result.content}
         delete = [str(place), str(place._replace(kind=ITEM_BLOB))]
         if (use := self._queue_program(place.queue)) is not None and use.keep:
             put[old] = Task(due=time.time() + use.keep).content()
@@ -303,14 +323,16 @@ class JobRunner(TaskRunner[Job]):
         except WetwareError:
             await self.worker.write_when_possible(expect, fallback, delete)
 
-    async def _give_back(self, place: Place, version: int, task: Job, runs: Runs) -> None:
+    async def _release_unstarted(
+        self, place: RecordKey, version: int, task: Job, runs: AttemptHistory
+    ) -> None:
         """Release a job that has not started. The claim does not count as an attempt."""
         await self._write(
             place, version, replace(task, begun=task.begun - 1, holder=0), drop_last_attempt(runs)
         )
 
-    async def _write(self, place: Place, version: int, job: Job, runs: Runs) -> None:
-        put = {str(place): job.content(), str(place._replace(kind=RUNS)): runs.content()}
+    async def _write(self, place: RecordKey, version: int, job: Job, runs: AttemptHistory) -> None:
+        put = {str(place): job.content(), str(place._replace(kind=ATTEMPT_HISTORY_PREFIX)): runs.content()}
         await self.worker.write_when_possible({str(place): version}, put)
 
 
@@ -318,13 +340,13 @@ def _item_of(task: Job) -> Any:
     return BlobCid.parse(task.large) if task.large else task.item
 
 
-async def _run_nothing(node: AccountSession, use: Use) -> None:
+async def _run_empty_program(node: AccountSession, use: QueueConfig) -> None:
     """Start an empty program with the arguments of a queue."""
     spec = await resolve_spec(node, use.spec)
     await (run(node, "None", **spec) if isinstance(use.source, str) else probe_capacity(node, spec))
 
 
-async def _run(node: AccountSession, use: Use, item: Any) -> Result:
+async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
     """Run the program of a queue for one job. Raises the errors of `RemoteNode.run`."""
     spec = await resolve_spec(node, use.spec)
     if isinstance(use.source, str):

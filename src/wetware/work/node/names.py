@@ -60,7 +60,7 @@ class Accounts(Protocol):
     def may_serve(self, settings: Serve) -> bool:
         """Return whether the node grants the address of a web application."""
 
-    def can_be_asked(self, account: str, person: str) -> bool:
+    def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
 
     def http(self, account: str, headers: Mapping[str, Mapping[str, str]]) -> Any:

@@ -28,12 +28,12 @@ from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.program_source import ProgramSource
 from wetware.serving.settings import DRAIN_GRACE_SECONDS, Serve
 from wetware.work.core.replicas import (
-    COPY,
-    PLACEMENT,
-    SERVICE,
-    VERSION,
-    Copy,
+    PLACEMENT_KEY,
+    REPLICA_PREFIX,
+    SERVICE_KEY,
+    VERSION_PREFIX,
     Placement,
+    Replica,
     Service,
     Step,
     Version,
@@ -42,7 +42,7 @@ from wetware.work.core.replicas import (
     records_after_exit,
     replica_of,
 )
-from wetware.work.core.schedule import Bounds
+from wetware.work.core.schedule import QueueLimits
 from wetware.work.core.waiting import RefusedError, StartError, classify
 from wetware.work.node.last_output import last_output
 from wetware.work.node.names import content_of, probe_capacity, resolve_spec
@@ -54,12 +54,12 @@ if TYPE_CHECKING:
 
     from wetware.client.core.placement import Candidate
     from wetware.client.remote import RemoteProcess
-    from wetware.work.core.records import Place
-    from wetware.work.core.schedule import Choice
+    from wetware.work.core.records import RecordKey
+    from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.names import AccountSession
     from wetware.work.node.worker import Worker
 
-__all__ = ["CopyRunner"]
+__all__ = ["ReplicaRunner"]
 
 MAX_REPLICAS_PER_NODE: Final = 1000
 """The maximum number of replicas on a node. The node's own limits bound their memory."""
@@ -75,7 +75,7 @@ MAX_OUTPUT_BYTES: Final = 4000
 _log: Final = logging.getLogger("wetware.jobs")
 
 
-class CopyRunner(TaskRunner[Copy]):
+class ReplicaRunner(TaskRunner[Replica]):
     """Runs the replicas of services on one node.
 
     Args:
@@ -84,9 +84,9 @@ class CopyRunner(TaskRunner[Copy]):
         me: returns this node's attributes for placement conditions.
     """
 
-    kind: ClassVar[str] = COPY
-    follows: ClassVar[tuple[str, ...]] = (SERVICE, VERSION, PLACEMENT)
-    record: ClassVar[type[Copy]] = Copy
+    kind: ClassVar[str] = REPLICA_PREFIX
+    follows: ClassVar[tuple[str, ...]] = (SERVICE_KEY, VERSION_PREFIX, PLACEMENT_KEY)
+    record: ClassVar[type[Replica]] = Replica
 
     def __init__(
         self, worker: Worker, session: Callable[[str], AccountSession], me: Callable[[], Candidate]
@@ -118,7 +118,7 @@ class CopyRunner(TaskRunner[Copy]):
             if rollout is not None and rollout.done():
                 del self._rollouts[queue]
             if self._synced and queue not in self._rollouts and self._services[queue].updating:
-                work = Rollout(self.worker, queue, partial(self._refusal, queue)).run(
+                work = Rollout(self.worker, queue, partial(self._refusal_reason, queue)).run(
                     partial(self._current, queue)
                 )
                 self._rollouts[queue] = asyncio.create_task(work, name=f"update of {queue}")
@@ -136,7 +136,7 @@ class CopyRunner(TaskRunner[Copy]):
         """Return the conditions of a version that this node does not meet."""
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
 
-    async def _refusal(self, queue: str, version: Version) -> str:
+    async def _refusal_reason(self, queue: str, version: Version) -> str:
         """Return why this node cannot run a version, or "" if the node has all required resources."""
         try:
             if self._unmet_conditions(version):
@@ -150,17 +150,17 @@ class CopyRunner(TaskRunner[Copy]):
 
     async def _policy_refusal(self, queue: str, version: Version) -> str:
         admission = self.worker.admission
-        return "" if admission is None else await admission.refusal(queue.split("/")[1], version.spec)
+        return "" if admission is None else await admission.refusal_reason(queue.split("/")[1], version.spec)
 
-    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
+    def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
         known = self._services[place.queue]
-        if place.kind == SERVICE:
+        if place.kind == SERVICE_KEY:
             known.service, known.revision = None if value is None else Service.read(value), version
             for slot in known.copies:
                 # the obstacle may belong to an earlier version
-                self.end_hold(place._replace(kind=COPY, key=str(slot)))
-                self._skip_backoff(place._replace(kind=COPY, key=str(slot)))
-        elif place.kind == PLACEMENT:
+                self.end_hold(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
+                self._skip_backoff(place._replace(kind=REPLICA_PREFIX, key=str(slot)))
+        elif place.kind == PLACEMENT_KEY:
             known.placement = None if value is None else Placement.read(value)
         elif value is None:
             known.versions.pop(place.number, None)
@@ -169,17 +169,19 @@ class CopyRunner(TaskRunner[Copy]):
             known.versions[place.number] = Version.read(value)
         wanted = None if known.service is None else known.versions.get(known.service.version)
         fits = wanted is not None and not self._unmet_conditions(wanted)
-        self.schedule.use(place.queue, Bounds(spread_delay=SPREAD_DELAY_SECONDS) if fits else None)
+        self.schedule.set_queue_limits(
+            place.queue, QueueLimits(spread_delay=SPREAD_DELAY_SECONDS) if fits else None
+        )
         self._notify(place.queue)
 
-    def _skip_backoff(self, place: Place) -> None:
+    def _skip_backoff(self, place: RecordKey) -> None:
         """Restart a failing replica immediately if the service has a new version, which may fix it."""
         known = self._services[place.queue]
         copy, version = known.copies[place.number]
         if known.service is not None and copy.due and copy.version != known.service.version:
             self.schedule.put(place, replace(copy, due=0.0), version)
 
-    def on_task(self, place: Place, task: Copy | None, version: int) -> None:
+    def on_task(self, place: RecordKey, task: Replica | None, version: int) -> None:
         copies = self._services[place.queue].copies
         if task is None:
             copies.pop(place.number, None)
@@ -191,29 +193,29 @@ class CopyRunner(TaskRunner[Copy]):
         self._notify(place.queue)
 
     # --- running
-    async def check_task(self, place: Place, task: Copy) -> None:
+    async def check_task(self, place: RecordKey, task: Replica) -> None:
         # Check before the claim: a failed start would roll an update back although another node may accept
         # it.
         known = self._services[place.queue]
         service = known.service
         if service is None or (wanted := known.versions.get(service.version)) is None:
             return
-        check = self._refusal if service.before else self._policy_refusal
+        check = self._refusal_reason if service.before else self._policy_refusal
         if refusal := await check(place.queue, wanted):
             raise RefusedError(refusal)
 
-    def claim(self, place: Place, task: Copy) -> tuple[dict[str, bytes], list[str]]:
+    def claim(self, place: RecordKey, task: Replica) -> tuple[dict[str, bytes], list[str]]:
         # This node was chosen by the conditions of the service's version, so that is the one to run.
         service = self._services[place.queue].service
-        return super().claim(place, task if service is None else task.of_version(service.version))
+        return super().claim(place, task if service is None else task.with_version(service.version))
 
-    def claimed(self, task: Copy) -> Copy:
-        return super().claimed(task.free())
+    def claimed(self, task: Replica) -> Replica:
+        return super().claimed(task.unassigned())
 
-    async def give_up(self, choice: Choice, task: Copy) -> None:
+    async def give_up(self, choice: ClaimCandidate, task: Replica) -> None:
         """Do nothing: a replica has no limit on its attempts."""
 
-    async def do(self, place: Place, task: Copy, version: int) -> None:
+    async def run_task(self, place: RecordKey, task: Replica, version: int) -> None:
         started_at = asyncio.get_running_loop().time()
         try:
             process = await self._start(place, task, version)
@@ -226,7 +228,7 @@ class CopyRunner(TaskRunner[Copy]):
                 await self._end(place, version, str(error), "", 0.0)
             else:
                 self.hold(place, error, partial(self._probe_start, place, task))
-                await self._rewrite(place, version, Copy.free)
+                await self._rewrite(place, version, Replica.unassigned)
             return
         except Exception as error:  # noqa: BLE001 - an unusable record must fail alone, and visibly
             _log.exception("%s could not be started", place)
@@ -247,7 +249,7 @@ class CopyRunner(TaskRunner[Copy]):
             lasted = asyncio.get_running_loop().time() - started_at
             await self._end(place, version, why, await last_output(process, MAX_OUTPUT_BYTES // 2), lasted)
 
-    async def _start(self, place: Place, task: Copy, run: int) -> RemoteProcess:
+    async def _start(self, place: RecordKey, task: Replica, run: int) -> RemoteProcess:
         """Start the process of a replica. Raises the errors of `RemoteNode.spawn`."""
         node, version, program, spec = await self._prepare(place, task)
         if serve := spec.pop("serve", None):
@@ -259,7 +261,7 @@ class CopyRunner(TaskRunner[Copy]):
         )
 
     async def _prepare(
-        self, place: Place, task: Copy
+        self, place: RecordKey, task: Replica
     ) -> tuple[AccountSession, Version, ProgramSource, dict[str, Any]]:
         """Return the account's session, and the replica's version, program and spawn arguments."""
         node = self._session(place.account)
@@ -274,7 +276,7 @@ class CopyRunner(TaskRunner[Copy]):
             program = self._programs[key] = ProgramSource(content)
         return node, version, program, await resolve_spec(node, version.spec)
 
-    async def _probe_start(self, place: Place, task: Copy) -> None:
+    async def _probe_start(self, place: RecordKey, task: Replica) -> None:
         """Check that a deferred replica could start, without running it.
 
         Raises the errors of a real start.
@@ -294,7 +296,7 @@ class CopyRunner(TaskRunner[Copy]):
 
     async def _supervise(
         self,
-        place: Place,
+        place: RecordKey,
         run: int,
         process: RemoteProcess,
         end: asyncio.Future[Any],
@@ -308,7 +310,7 @@ class CopyRunner(TaskRunner[Copy]):
                 return "" if isinstance(end.result(), Shutdown | NodeLost) else str(end.result())
             if cut_off.done():
                 await process.kill()
-                await self._rewrite(place, run, Copy.free)
+                await self._rewrite(place, run, Replica.unassigned)
                 return ""
             if ready.done() and isinstance(ready.exception(), TimeoutError):
                 return f"it was not ready after {READY_TIMEOUT_SECONDS:g} s"
@@ -322,7 +324,7 @@ class CopyRunner(TaskRunner[Copy]):
                 waiting.cancel()
 
     async def _reconcile(
-        self, place: Place, run: int, process: RemoteProcess, ready: asyncio.Future[str]
+        self, place: RecordKey, run: int, process: RemoteProcess, ready: asyncio.Future[str]
     ) -> bool:
         """Apply the records to a running replica. Return True if it has to stop on this node."""
         known = self._services[place.queue]
@@ -345,44 +347,44 @@ class CopyRunner(TaskRunner[Copy]):
                 await self._hand_over(place, run, wanted)
                 return True
             twin = str(place._replace(key=str(other_slot(place.number))))
-            expect = {f"{place.queue}{SERVICE}": known.revision, str(place): version, twin: 0}
-            await self.worker.write(expect, {twin: Copy(version=wanted).content()})
+            expect = {f"{place.queue}{SERVICE_KEY}": known.revision, str(place): version, twin: 0}
+            await self.worker.write(expect, {twin: Replica(version=wanted).content()})
         if step is Step.SETTLE:
-            await self._settle(place.queue)
+            await self._finish_update(place.queue)
         return False
 
-    async def _hand_over(self, place: Place, run: int, wanted: int) -> None:
+    async def _hand_over(self, place: RecordKey, run: int, wanted: int) -> None:
         """Release a stopped replica's record so that its successor can start.
 
         The record is moved to the replica's first slot, because older nodes know only that slot.
         """
         key = str(place._replace(key=str(replica_of(place.number))))
         while (found := await self.worker.read(str(place))) is not None:
-            copy = Copy.read(found.value)
+            copy = Replica.read(found.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
-            delete = [f"{place.queue}{PLACEMENT}", *({found.key} - {key})]
-            put = {key: copy.free().of_version(wanted).content()}
+            delete = [f"{place.queue}{PLACEMENT_KEY}", *({found.key} - {key})]
+            put = {key: copy.unassigned().with_version(wanted).content()}
             if await self.worker.write({found.key: found.version}, put, delete):
                 return
 
-    async def _settle(self, queue: str) -> None:
+    async def _finish_update(self, queue: str) -> None:
         """Record that an update is complete."""
-        found = await self.worker.read(f"{queue}{SERVICE}")
+        found = await self.worker.read(f"{queue}{SERVICE_KEY}")
         if found is not None and (service := Service.read(found.value)) == self._services[queue].service:
             old = [
-                f"{queue}{VERSION}{each}"
+                f"{queue}{VERSION_PREFIX}{each}"
                 for each in self._services[queue].versions
                 if each != service.version
             ]
-            old.append(f"{queue}{PLACEMENT}")
+            old.append(f"{queue}{PLACEMENT_KEY}")
             settled = replace(service, before=0).content()
             await self.worker.write({found.key: found.version}, {found.key: settled}, old)
 
-    async def _rewrite(self, place: Place, run: int, change: Callable[[Copy], Copy]) -> None:
+    async def _rewrite(self, place: RecordKey, run: int, change: Callable[[Replica], Replica]) -> None:
         """Change the record of a replica, if it still belongs to this run."""
         while (found := await self.worker.read(str(place))) is not None:
-            copy = Copy.read(found.value)
+            copy = Replica.read(found.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
             if await self.worker.write_when_possible(
@@ -390,14 +392,14 @@ class CopyRunner(TaskRunner[Copy]):
             ):
                 return
 
-    async def _end(self, place: Place, run: int, why: str, said: str, lasted: float) -> None:
+    async def _end(self, place: RecordKey, run: int, why: str, said: str, lasted: float) -> None:
         """Record that a replica exited or failed to start."""
-        at = f"{place.queue}{SERVICE}"
+        at = f"{place.queue}{SERVICE_KEY}"
         while True:
             found, of_service = await self.worker.read(str(place)), await self.worker.read(at)
             if found is None or of_service is None:
                 return
-            copy, service = Copy.read(found.value), Service.read(of_service.value)
+            copy, service = Replica.read(found.value), Service.read(of_service.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:
                 return
             after, updated = records_after_exit(service, copy, why, said, time.time(), lasted)

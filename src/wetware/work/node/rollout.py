@@ -13,13 +13,13 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import WetwareError
-from wetware.work.core.records import HOLDERS
+from wetware.work.core.records import LEASE_HOLDER_PREFIX
 from wetware.work.core.replicas import (
-    COPY,
-    PLACEMENT,
-    SERVICE,
-    Copy,
+    PLACEMENT_KEY,
+    REPLICA_PREFIX,
+    SERVICE_KEY,
     Placement,
+    Replica,
     Service,
     Version,
     is_updating,
@@ -58,11 +58,11 @@ class KnownService:
     service: Service | None = None
     revision: int = 0
     versions: dict[int, Version] = field(default_factory=dict)
-    copies: dict[int, tuple[Copy, int]] = field(default_factory=dict)
+    copies: dict[int, tuple[Replica, int]] = field(default_factory=dict)
     placement: Placement | None = None
 
     @property
-    def replicas(self) -> dict[int, Copy]:
+    def replicas(self) -> dict[int, Replica]:
         """The replicas, by slot."""
         return {slot: copy for slot, (copy, _) in self.copies.items()}
 
@@ -110,12 +110,12 @@ class Rollout:
     async def _step(self, known: KnownService) -> None:
         service, copies, replicas = known.service, dict(known.copies), known.replicas
         assert service is not None
-        key = f"{self._queue}{SERVICE}"
+        key = f"{self._queue}{SERVICE_KEY}"
         expect = {key: known.revision}
         if (extra := surplus_slot(service, replicas)) is not None:
             pair = [slot for slot in (extra, other_slot(extra)) if slot in copies]
-            expect |= {f"{self._queue}{COPY}{slot}": copies[slot][1] for slot in pair}
-            await self._worker.write(expect, {}, [f"{self._queue}{COPY}{extra}"])
+            expect |= {f"{self._queue}{REPLICA_PREFIX}{slot}": copies[slot][1] for slot in pair}
+            await self._worker.write(expect, {}, [f"{self._queue}{REPLICA_PREFIX}{extra}"])
             return
         wanted, accepted = known.versions.get(service.version), known.placement
         if wanted is None:  # a later version of wetware wrote it, so its nodes decide
@@ -131,7 +131,7 @@ class Rollout:
             self._unplaced_since.clear()
             placement = Placement(service.version, slot)
             if replicas[slot].version != service.version and accepted != placement:
-                await self._worker.write(expect, {f"{self._queue}{PLACEMENT}": placement.content()})
+                await self._worker.write(expect, {f"{self._queue}{PLACEMENT_KEY}": placement.content()})
         elif service.before:
             now = asyncio.get_running_loop().time()
             if (
@@ -141,10 +141,12 @@ class Rollout:
                 why = f"no node can run it: {refusal}"
                 await self._worker.write(expect, {key: rolled_back(service, why).content()})
 
-    async def _unassigned_slot(self, service: Service, replicas: dict[int, Copy]) -> int | None:
+    async def _unassigned_slot(self, service: Service, replicas: dict[int, Replica]) -> int | None:
         """Return the slot of an updated replica that no live node holds."""
         for slot, copy in replicas.items():
             waits = copy.version == service.version and not copy.ready
-            if waits and (not copy.holder or await self._worker.read(f"{HOLDERS}{copy.holder}") is None):
+            if waits and (
+                not copy.holder or await self._worker.read(f"{LEASE_HOLDER_PREFIX}{copy.holder}") is None
+            ):
                 return slot
         return None

@@ -6,11 +6,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from wetware.client.core.placement import Candidate
-from wetware.kv.own_records import OwnRecords
+from wetware.kv.internal_records import InternalRecords
 from wetware.work.node.admission import Admission
 from wetware.work.node.function_runner import FunctionRunner
 from wetware.work.node.job_runner import JobRunner
-from wetware.work.node.replica_runner import CopyRunner
+from wetware.work.node.replica_runner import ReplicaRunner
 from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
 
@@ -23,10 +23,10 @@ if TYPE_CHECKING:
     from wetware.work.node.names import Accounts
     from wetware.work.node.task_runner import TaskRunner
 
-__all__ = ["do_work"]
+__all__ = ["run_worker"]
 
 
-async def do_work(
+async def run_worker(
     service: StoreService[Any],
     accounts: Accounts,
     me: Callable[[], Heartbeat],
@@ -50,11 +50,11 @@ async def do_work(
 
     kinds: list[Callable[[Worker], TaskRunner[Any]]] = [
         partial(JobRunner, session=admission.recent_session),
-        partial(CopyRunner, session=session_of, me=candidate),
+        partial(ReplicaRunner, session=session_of, me=candidate),
         ScheduleRunner,
         ExpiryRunner,
         partial(FunctionRunner, session=session_of, sessions=sessions),
     ]
-    worker = Worker(OwnRecords(service), str(me().peer), kinds, accounts.quota, admission)
+    worker = Worker(InternalRecords(service), str(me().peer), kinds, accounts.quota, admission)
     accounts.drain = worker.drain
     await worker.run()

@@ -41,11 +41,11 @@ if TYPE_CHECKING:
     from wetware.kv.server import StoreService
     from wetware.services.blobs.server import NodeBlobs
 
-__all__ = ["SECRETS", "KeptSecrets", "check_name"]
+__all__ = ["SECRETS", "SecretStore", "check_name"]
 
 SECRETS: Final = "secrets"
 """The name of the grant and of the session capability that give access to an account's secrets."""
-RECORDS: Final = "secret/"
+RECORD_PREFIX: Final = "secret/"
 MAX_SECRETS: Final = 256
 """The maximum number of secrets of one account."""
 MAX_SECRET_BYTES: Final = 64 * 1024
@@ -80,7 +80,7 @@ def check_name(name: object) -> None:
         raise LocalError("invalid secret name: use 1 to 100 letters, digits, dots, hyphens or underscores")
 
 
-class KeptSecrets:
+class SecretStore:
     """One node's access to the secrets of all accounts.
 
     Args:
@@ -102,13 +102,13 @@ class KeptSecrets:
         self._rotated = asyncio.Event()
         self._failed_rotations: set[str] = set()  # the secrets whose failed rotation was logged
 
-    def of(self, account: object) -> Secrets_Server:
+    def for_account(self, account: object) -> Secrets_Server:
         """Return the capability for an account's secrets."""
         return _AccountSecrets(self, account)
 
     def records(self, account: object) -> Store:
         """Return an account's records, keyed by secret name. Revoking the account revokes this handle."""
-        return Store(self._service.own(f"{RECORDS}{account}/", account))
+        return Store(self._service.internal_handle(f"{RECORD_PREFIX}{account}/", account))
 
     async def set(self, account: object, name: str, value: str) -> None:
         """Store a secret. Raises `LocalError`, `LimitError`, and the errors of the store."""
@@ -186,7 +186,7 @@ class KeptSecrets:
     async def count_sealed_with(self, keys: Collection[bytes]) -> int:
         """Return the number of secrets that need one of the cluster keys with these ids."""
         count = 0
-        async for item in Store(self._service.own(RECORDS)).items():
+        async for item in Store(self._service.internal_handle(RECORD_PREFIX)).items():
             with contextlib.suppress(LocalError):  # no key opens a damaged record
                 count += Envelope.read(item.value).sealer in keys
         return count
@@ -195,7 +195,7 @@ class KeptSecrets:
         """Return a warning if restored secrets need a missing cluster key. Re-encrypt the other secrets."""
         self._rotated.set()
         usable, missing = {b"", *(key.id for key in (self._ring.keys if self._ring else ()))}, 0
-        async for item in Store(self._service.own(RECORDS)).items():
+        async for item in Store(self._service.internal_handle(RECORD_PREFIX)).items():
             with contextlib.suppress(LocalError):  # no key opens a damaged record
                 missing += Envelope.read(item.value).sealer not in usable
         warning = (
@@ -235,7 +235,7 @@ class KeptSecrets:
 
     async def _seal_all(self) -> None:
         """Re-encrypt all secrets that the current key has not sealed. Raises if a retry is needed."""
-        records, failure = Store(self._service.own(RECORDS)), None
+        records, failure = Store(self._service.internal_handle(RECORD_PREFIX)), None
         async for item in records.items():
             try:
                 await self._reencrypt(records, item)
@@ -289,7 +289,7 @@ class _AccountSecrets(Secrets_Server):
 
     __slots__ = ("_account", "_records", "_secrets")
 
-    def __init__(self, secrets: KeptSecrets, account: object) -> None:
+    def __init__(self, secrets: SecretStore, account: object) -> None:
         self._secrets = secrets
         self._account = account
         self._records = secrets.records(account)  # made now, so that a later revocation finds the handle

@@ -3,10 +3,10 @@
 A task that this node cannot start is *held*: the node leaves it to other nodes, and stores once why it waits.
 
 1. `check_queue` and `check_task` run before the claim. If they raise, the task's record is not touched.
-2. If a start fails after the claim, `do` asks `classify` whether the task fails. If not, it calls `hold` and
-   releases the claim. The task is claimed again only after a probe has succeeded, so waiting causes no
-   writes.
-3. `do` calls `started` once a start has succeeded.
+2. If a start fails after the claim, `run_task` asks `classify` whether the task fails. If not, it calls
+   `hold` and releases the claim. The task is claimed again only after a probe has succeeded, so waiting
+   causes no writes.
+3. `run_task` calls `started` once a start has succeeded.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from collections import Counter
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Final, Generic, NamedTuple, TypeVar, cast
 
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.errors import LocalError, WetwareError
 from wetware.work.core.records import Task
 from wetware.work.core.schedule import Schedule
-from wetware.work.core.waiting import StartError, Waiting, classify
+from wetware.work.core.waiting import StartError, WaitingReason, classify
 from wetware.work.node.cpu_load import CpuLoad
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from wetware.work.core.records import Place
-    from wetware.work.core.schedule import Choice
+    from wetware.work.core.records import RecordKey
+    from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.worker import Worker
 
     Probe = Callable[[], Awaitable[None]]
@@ -93,11 +93,11 @@ class TaskRunner(ABC, Generic[T]):
     def __init__(self, worker: Worker, room: int) -> None:
         self.worker = worker
         self.schedule = Schedule()
-        self.claiming: set[Place] = set()
-        self.running: dict[tuple[Place, int], asyncio.Task[None]] = {}
+        self.claiming: set[RecordKey] = set()
+        self.running: dict[tuple[RecordKey, int], asyncio.Task[None]] = {}
         self.wakeup = asyncio.Event()
         self._slots = room
-        self._holds: dict[Place, _Hold] = {}
+        self._holds: dict[RecordKey, _Hold] = {}
         self._probe_slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
         self._load = CpuLoad()
 
@@ -134,10 +134,10 @@ class TaskRunner(ABC, Generic[T]):
         if self.worker.admission is not None:
             self.worker.admission.recent_session(queue.split("/")[1])
 
-    async def check_task(self, place: Place, task: T) -> None:
+    async def check_task(self, place: RecordKey, task: T) -> None:
         """Raise `WetwareError` if this node should not claim a task now."""
 
-    def admits(self, target: Place) -> bool:
+    def admits(self, target: RecordKey) -> bool:
         """Return whether this node accepts the queue of `target`. If it does not, put the queue on hold."""
         target = target._replace(kind=self.kind, key="")
         try:
@@ -150,7 +150,7 @@ class TaskRunner(ABC, Generic[T]):
             self.end_hold(target)
         return True
 
-    def hold(self, target: Place, error: Exception, probe: Probe | None = None) -> None:
+    def hold(self, target: RecordKey, error: Exception, probe: Probe | None = None) -> None:
         """Put a task on hold on this node, and store the reason.
 
         If `target` has no key, hold its whole queue.
@@ -162,34 +162,34 @@ class TaskRunner(ABC, Generic[T]):
         hold = self._holds.setdefault(target, _Hold(now))
         hold.probe = probe
         if hold.until <= now:  # tasks that were claimed together fail together, which counts once
-            hold.until = now + exponential(hold.count, FIRST_HOLD_SECONDS, MAX_HOLD_SECONDS)
+            hold.until = now + exponential_delay(hold.count, FIRST_HOLD_SECONDS, MAX_HOLD_SECONDS)
             hold.count += 1
         busy, reason = classify(error) is StartError.BUSY, str(error)[:MAX_REASON_LENGTH]
         # Messages about capacity contain figures that change: storing each would be a write per attempt.
         if reason != hold.reason and not (busy and hold.busy):
             _log.log(logging.INFO if busy else logging.WARNING, "%s waits: %s", target, reason)
             task = f"{target.kind}{target.key}"
-            self.worker.note(target, Waiting(task, self.worker.name, reason, hold.since))
+            self.worker.set_waiting_reason(target, WaitingReason(task, self.worker.name, reason, hold.since))
             hold.reason, hold.busy = reason, busy
         self.schedule.pause(target)
 
-    def end_hold(self, target: Place) -> None:
+    def end_hold(self, target: RecordKey) -> None:
         """Forget that a task or a queue was held."""
         if (hold := self._holds.pop(target, None)) is not None:
             if hold.probing is not None:
                 hold.probing.cancel()
-            self.worker.note(target, None)
+            self.worker.set_waiting_reason(target, None)
             self.schedule.resume(target, time.time())
             self.wakeup.set()
 
-    def started(self, place: Place) -> None:
+    def started(self, place: RecordKey) -> None:
         """Note that a task has started, so that neither it nor its queue is reported as waiting."""
         self.end_hold(place)
         queue = place._replace(key="")
         if queue in self._holds and self._holds[queue].until <= time.time():
             self.end_hold(queue)
 
-    def has_queue(self, target: Place) -> bool:
+    def has_queue(self, target: RecordKey) -> bool:
         """Return whether the queue of a place still exists."""
         return self.schedule.has(target)
 
@@ -214,12 +214,12 @@ class TaskRunner(ABC, Generic[T]):
                         self._probe(target, hold, hold.probe), name=f"probe of {target}"
                     )
 
-    def _release(self, target: Place, hold: _Hold) -> None:
+    def _release(self, target: RecordKey, hold: _Hold) -> None:
         hold.until = 0.0
         self.schedule.resume(target, time.time())
         self.wakeup.set()
 
-    async def _probe(self, target: Place, hold: _Hold, probe: Probe) -> None:
+    async def _probe(self, target: RecordKey, hold: _Hold, probe: Probe) -> None:
         """Resume held work if its probe succeeds.
 
         Unlike a trial claim, a probe writes nothing to the store.
@@ -245,7 +245,7 @@ class TaskRunner(ABC, Generic[T]):
     def on_synced(self) -> None:
         """Handle the end of the initial load, or of the reload after `forget`."""
 
-    def take(self, place: Place, value: bytes | None, version: int) -> None:
+    def on_change(self, place: RecordKey, value: bytes | None, version: int) -> None:
         """Dispatch a changed record. A value of None means that it was deleted."""
         try:
             if place.kind != self.kind:
@@ -261,10 +261,10 @@ class TaskRunner(ABC, Generic[T]):
         """Decode the record of a task. Raises `LocalError`."""
         return cast("T", self.record.read(content))
 
-    def on_record(self, place: Place, value: bytes | None, version: int) -> None:
+    def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
         """Handle a changed record of a kind in `follows`; None if it was deleted. Raises `LocalError`."""
 
-    def on_task(self, place: Place, task: T | None, version: int) -> None:
+    def on_task(self, place: RecordKey, task: T | None, version: int) -> None:
         """Handle a changed task; None if it has finished or was removed."""
         self.claiming.discard(place)
         if task is None:
@@ -277,11 +277,11 @@ class TaskRunner(ABC, Generic[T]):
             self._launch(place, task, version, run)
 
     # --- running
-    async def prepare_claim(self, place: Place, task: T) -> Claim:
+    async def prepare_claim(self, place: RecordKey, task: T) -> Claim:
         """Return the writes for a claim. Subclasses override this method if they need to read the store."""
         return Claim(*self.claim(place, task))
 
-    def claim(self, place: Place, task: T) -> tuple[dict[str, bytes], list[str]]:
+    def claim(self, place: RecordKey, task: T) -> tuple[dict[str, bytes], list[str]]:
         """Return the records to write and the keys to delete when this node claims a task."""
         return {str(place): self.claimed(task).content()}, []
 
@@ -289,8 +289,8 @@ class TaskRunner(ABC, Generic[T]):
         """Return the record of a task after this node has claimed it."""
         return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
 
-    def _launch(self, place: Place, task: T, version: int, run: int) -> None:
-        execution = asyncio.create_task(self.do(place, task, version), name=f"{place.kind}{place.key}")
+    def _launch(self, place: RecordKey, task: T, version: int, run: int) -> None:
+        execution = asyncio.create_task(self.run_task(place, task, version), name=f"{place.kind}{place.key}")
         self.running[place, run] = execution
 
         def ended(_: object) -> None:
@@ -304,7 +304,7 @@ class TaskRunner(ABC, Generic[T]):
         execution.add_done_callback(ended)
 
     @abstractmethod
-    async def do(self, place: Place, task: T, version: int) -> None:
+    async def run_task(self, place: RecordKey, task: T, version: int) -> None:
         """Run a task that this node has claimed, and store its outcome.
 
         Args:
@@ -314,7 +314,7 @@ class TaskRunner(ABC, Generic[T]):
         """
 
     @abstractmethod
-    async def give_up(self, choice: Choice, task: T) -> None:
+    async def give_up(self, choice: ClaimCandidate, task: T) -> None:
         """Fail a task that has no attempts left because its last node was lost."""
 
     async def stop(self) -> None:

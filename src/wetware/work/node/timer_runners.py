@@ -8,14 +8,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from wetware.errors import LimitError
-from wetware.work.core.records import DONE, JOB, OLD, RUNS, Task
-from wetware.work.core.schedule import Bounds
-from wetware.work.core.timetable import EVERY, Times
+from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, EXPIRY_PREFIX, JOB_PREFIX, Task
+from wetware.work.core.schedule import QueueLimits
+from wetware.work.core.timetable import SCHEDULE_PREFIX, Timetable
 from wetware.work.node.task_runner import Claim, TaskRunner
 
 if TYPE_CHECKING:
-    from wetware.work.core.records import Place
-    from wetware.work.core.schedule import Choice
+    from wetware.work.core.records import RecordKey
+    from wetware.work.core.schedule import ClaimCandidate
     from wetware.work.node.worker import Worker
 
 __all__ = ["ExpiryRunner", "ScheduleRunner"]
@@ -31,35 +31,35 @@ class _TimerRunner(TaskRunner[T]):
     def __init__(self, worker: Worker) -> None:
         super().__init__(worker, MAX_TIMERS_PER_CLAIM)
 
-    def on_task(self, place: Place, task: T | None, version: int) -> None:
-        if task is not None and not self.schedule.knows(place.queue):
-            self.schedule.use(place.queue, Bounds())
+    def on_task(self, place: RecordKey, task: T | None, version: int) -> None:
+        if task is not None and not self.schedule.has_queue_limits(place.queue):
+            self.schedule.set_queue_limits(place.queue, QueueLimits())
         super().on_task(place, task, version)
 
-    async def do(self, place: Place, task: T, version: int) -> None:
+    async def run_task(self, place: RecordKey, task: T, version: int) -> None:
         """Do nothing: no node ever holds such a task."""
 
-    async def give_up(self, choice: Choice, task: T) -> None:
+    async def give_up(self, choice: ClaimCandidate, task: T) -> None:
         """Do nothing: a timer has no limit on its attempts."""
 
 
-class ScheduleRunner(_TimerRunner[Times]):
+class ScheduleRunner(_TimerRunner[Timetable]):
     """Adds the jobs of schedules."""
 
-    kind: ClassVar[str] = EVERY
-    record: ClassVar[type[Times]] = Times
+    kind: ClassVar[str] = SCHEDULE_PREFIX
+    record: ClassVar[type[Timetable]] = Timetable
 
-    async def prepare_claim(self, place: Place, task: Times) -> Claim:
+    async def prepare_claim(self, place: RecordKey, task: Timetable) -> Claim:
         if task.skip_if_running and task.last:
-            previous = place._replace(kind=JOB, key=f"{place.key} {task.last}")
+            previous = place._replace(kind=JOB_PREFIX, key=f"{place.key} {task.last}")
             if await self.worker.read(str(previous)) is not None:
                 _log.info("the schedule %s skips a run: its previous job has not ended", place.key)
-                return Claim({str(place): replace(task, due=task.after(time.time())).content()}, [])
+                return Claim({str(place): replace(task, due=task.next_run_after(time.time())).content()}, [])
         return await super().prepare_claim(place, task)
 
-    def claim(self, place: Place, task: Times) -> tuple[dict[str, bytes], list[str]]:
-        run_time, job, then = task.take(time.time())
-        added = place._replace(kind=JOB, key=f"{place.key} {run_time}")
+    def claim(self, place: RecordKey, task: Timetable) -> tuple[dict[str, bytes], list[str]]:
+        run_time, job, then = task.fire(time.time())
+        added = place._replace(kind=JOB_PREFIX, key=f"{place.key} {run_time}")
         put = {str(added): job.content()}
         try:
             self.worker.quota.admit(place.account, put)
@@ -72,11 +72,14 @@ class ScheduleRunner(_TimerRunner[Times]):
 class ExpiryRunner(_TimerRunner[Task]):
     """Deletes expired results."""
 
-    kind: ClassVar[str] = OLD
+    kind: ClassVar[str] = EXPIRY_PREFIX
     record: ClassVar[type[Task]] = Task
 
     def check_queue(self, queue: str) -> None:
         """Accept every queue: results expire even for a denied account."""
 
-    def claim(self, place: Place, task: Task) -> tuple[dict[str, bytes], list[str]]:
-        return {}, [str(place), *(str(place._replace(kind=kind)) for kind in (DONE, RUNS))]
+    def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
+        return {}, [
+            str(place),
+            *(str(place._replace(kind=kind)) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX)),
+        ]

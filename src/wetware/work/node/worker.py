@@ -24,13 +24,13 @@ import random
 import time
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.backoff import exponential
+from wetware.base.backoff import exponential_delay
 from wetware.errors import BrokenError, ClosedError, LimitError, WetwareError
 from wetware.kv.core.transaction import MAX_KEYS, MAX_TRANSACTION, CompactedError, Transaction
-from wetware.kv.server import RESERVED
+from wetware.kv.server import RESERVED_PREFIX
 from wetware.work.answers import remove_all
 from wetware.work.core.quota import WorkQuota
-from wetware.work.core.records import HOLDERS, TURN, WORK, Place, Turn
+from wetware.work.core.records import LEASE_HOLDER_PREFIX, QUEUE_CLAIM_KEY, WORK_PREFIX, QueueClaim, RecordKey
 from wetware.work.core.waiting import waiting_key
 from wetware.work.node.clock_watch import ClockWatch
 from wetware.work.node.cpu_load import SAMPLE_SECONDS
@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 
     from wetware.kv.client import HeldLease
     from wetware.kv.core.transaction import Committed, Item
-    from wetware.kv.own_records import OwnRecords
-    from wetware.work.core.schedule import Choice
-    from wetware.work.core.waiting import Waiting
+    from wetware.kv.internal_records import InternalRecords
+    from wetware.work.core.schedule import ClaimCandidate
+    from wetware.work.core.waiting import WaitingReason
     from wetware.work.node.admission import Admission
     from wetware.work.node.task_runner import Claim, TaskRunner
 
@@ -83,7 +83,7 @@ class Worker:
 
     def __init__(
         self,
-        store: OwnRecords,
+        store: InternalRecords,
         name: str,
         kinds: Sequence[Callable[[Worker], TaskRunner[Any]]],
         quota: WorkQuota | None = None,
@@ -137,7 +137,7 @@ class Worker:
                     else:
                         return
 
-    def note(self, target: Place, waiting: Waiting | None) -> None:
+    def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
         """Store why this node does not start a task or a queue; None deletes the record."""
         key = waiting_key(target, self.name)
         if waiting is None:
@@ -148,7 +148,7 @@ class Worker:
         self._waiting_records_changed.set()
 
     async def _write_waiting_records(self) -> None:
-        """Store the records passed to `note` under this node's lease, so that they expire with the node."""
+        """Store the waiting reasons under this node's lease, so that they expire with the node."""
         self._unwritten_keys = set(self._waiting_records)
         while True:
             self._waiting_records_changed.clear()
@@ -187,7 +187,7 @@ class Worker:
         async with self._lease_lock:  # all kinds of tasks share one lease
             if not self.mine:
                 lease = await self._held.enter_async_context(self._store.lease(LEASE_SECONDS))
-                await self._store.put(f"{HOLDERS}{lease.number}", self.name, lease=lease)
+                await self._store.put(f"{LEASE_HOLDER_PREFIX}{lease.number}", self.name, lease=lease)
                 self.mine, self._lease = lease.number, lease
 
     async def _monitor_lease(self) -> None:
@@ -205,7 +205,7 @@ class Worker:
                 async with asyncio.timeout_at(
                     max(reached, asked - LEASE_CHECK_INTERVAL_SECONDS) + LEASE_SECONDS
                 ):
-                    if self.mine and await self._store.get(f"{HOLDERS}{self.mine}") is None:
+                    if self.mine and await self._store.get(f"{LEASE_HOLDER_PREFIX}{self.mine}") is None:
                         raise _LeaseLostError("this node's lease has expired")
                 reached = asked
             if loop.time() < reached + LEASE_SECONDS:
@@ -225,18 +225,18 @@ class Worker:
                 for runner in self._runners:
                     runner.forget()
                 # Load the leases first: a task whose holder is unknown would count as free.
-                for prefix in (HOLDERS, WORK):
+                for prefix in (LEASE_HOLDER_PREFIX, WORK_PREFIX):
                     async for item in self._store.items(prefix):
-                        # A `Turn` record that is newer than the tasks loaded so far would let a claim exceed
-                        # the queue's limit. The watch delivers it later, after the tasks that were claimed
-                        # with it.
-                        if item.version <= since or not item.key.endswith(f"/{TURN}"):
+                        # A `QueueClaim` record that is newer than the tasks loaded so far would let a claim
+                        # exceed the queue's limit. The watch delivers it later, after the tasks that were
+                        # claimed with it.
+                        if item.version <= since or not item.key.endswith(f"/{QUEUE_CLAIM_KEY}"):
                             self._dispatch_change(item.key, item.value, item.version, item.created)
                 for runner in self._runners:
                     runner.on_synced()
                 self._wake()
                 async for key, value, version in self._store.watch(since=since):
-                    if value is None and key == f"{HOLDERS}{self.mine}":
+                    if value is None and key == f"{LEASE_HOLDER_PREFIX}{self.mine}":
                         raise _LeaseLostError("this node's lease has expired")
                     self._dispatch_change(key, value, version)
             except (BrokenError, ClosedError, CompactedError):
@@ -247,19 +247,21 @@ class Worker:
             runner.wakeup.set()
 
     def _dispatch_change(self, key: str, value: bytes | None, version: int, created: int = 0) -> None:
-        if key.startswith(HOLDERS):
-            number = int(key.removeprefix(HOLDERS))
+        if key.startswith(LEASE_HOLDER_PREFIX):
+            number = int(key.removeprefix(LEASE_HOLDER_PREFIX))
             for runner in self._runners:
-                (runner.schedule.lost if value is None else runner.schedule.lives)(number)
+                (runner.schedule.on_lease_expired if value is None else runner.schedule.on_lease_granted)(
+                    number
+                )
             self._wake()
             return
-        if (place := Place.of(key)) is not None:
-            self.quota.take(place, value)
+        if (place := RecordKey.parse(key)) is not None:
+            self.quota.record_change(place, value)
             for runner in self._runners:
                 if created and place.kind == runner.kind:
-                    runner.schedule.created(place, created)
+                    runner.schedule.set_created_version(place, created)
                 if place.kind == runner.kind or place.kind in runner.follows:
-                    runner.take(place, value, version)
+                    runner.on_change(place, value, version)
                     runner.wakeup.set()
 
     # --- claiming
@@ -276,10 +278,10 @@ class Worker:
                 )
             ):
                 for choice in choices[MAX_TASKS_PER_CLAIM:]:
-                    runner.schedule.give_back(choice)
-                await self._claim_or_give_back(runner, choices[:MAX_TASKS_PER_CLAIM])
+                    runner.schedule.undo_choice(choice)
+                await self._claim_or_undo(runner, choices[:MAX_TASKS_PER_CLAIM])
                 continue
-            due = None if stopped else runner.schedule.wakes_at
+            due = None if stopped else runner.schedule.next_deadline
             wait = None if due is None else due - time.time()
             if not stopped and slots <= 0 and runner.schedule.has_ready:  # the CPU may become idle
                 wait = SAMPLE_SECONDS
@@ -287,12 +289,12 @@ class Worker:
                 async with asyncio.timeout(wait):
                     await runner.wakeup.wait()
 
-    async def _claim_or_give_back(self, runner: TaskRunner[Any], choices: list[Choice]) -> None:
+    async def _claim_or_undo(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> None:
         queues = {choice.place._replace(key="") for choice in choices}
         refused = {queue.queue for queue in queues if not runner.admits(queue)}
         for choice in choices:
             if choice.place.queue in refused:
-                runner.schedule.give_back(choice)
+                runner.schedule.undo_choice(choice)
         if not (choices := [choice for choice in choices if choice.place.queue not in refused]):
             return
         runner.claiming.update(choice.place for choice in choices)
@@ -311,14 +313,14 @@ class Worker:
             for choice in choices:
                 if choice in free:
                     runner.claiming.discard(choice.place)
-                runner.schedule.give_back(choice, changed=choice not in free)
+                runner.schedule.undo_choice(choice, changed=choice not in free)
 
-    async def _claim(self, runner: TaskRunner[Any], choices: list[Choice]) -> int:
+    async def _claim(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> int:
         """Claim the chosen tasks that are still free, and return how many were claimed.
 
         The tasks start when the watch delivers the changed records.
         """
-        wanted: dict[str, tuple[Choice, Claim]] = {}
+        wanted: dict[str, tuple[ClaimCandidate, Claim]] = {}
         size = 0
         for item in await self._items(choices):
             choice = next(each for each in choices if str(each.place) == item.key)
@@ -331,7 +333,7 @@ class Worker:
                     continue
                 await runner.check_task(choice.place, task)
                 claim = await runner.prepare_claim(choice.place, task)
-                Transaction({}, {RESERVED + key: value for key, value in claim.put.items()}).check()
+                Transaction({}, {RESERVED_PREFIX + key: value for key, value in claim.put.items()}).check()
             except (BrokenError, ClosedError):
                 raise
             except Exception as error:  # noqa: BLE001 - rule 6
@@ -342,14 +344,18 @@ class Worker:
                 wanted[item.key] = choice, claim
         while wanted:
             expect = {key: choice.version for key, (choice, _) in wanted.items()}
-            expect |= {f"{HOLDERS}{choice.holder}": 0 for choice, _ in wanted.values() if choice.holder}
+            expect |= {
+                f"{LEASE_HOLDER_PREFIX}{choice.holder}": 0 for choice, _ in wanted.values() if choice.holder
+            }
             puts = {key: value for _, claim in wanted.values() for key, value in claim.put.items()}
             deletes = [key for _, claim in wanted.values() for key in claim.delete]
             turns = {
-                f"{choice.place.queue}{TURN}": choice.turn for choice, _ in wanted.values() if choice.turn
+                f"{choice.place.queue}{QUEUE_CLAIM_KEY}": choice.turn
+                for choice, _ in wanted.values()
+                if choice.turn
             }
             expect |= {key: turn.version for key, turn in turns.items()}
-            puts |= {key: Turn(turn.until).content() for key, turn in turns.items()}
+            puts |= {key: QueueClaim(turn.until).content() for key, turn in turns.items()}
             outcome = await self._store.commit(expect=expect, put=puts, delete=deletes)
             if outcome:
                 return len(wanted)
@@ -358,12 +364,15 @@ class Worker:
                 key: (choice, claim)
                 for key, (choice, claim) in wanted.items()
                 if versions.get(key) == choice.version
-                and f"{HOLDERS}{choice.holder}" not in versions
-                and (not choice.turn or versions.get(f"{choice.place.queue}{TURN}", 0) == choice.turn.version)
+                and f"{LEASE_HOLDER_PREFIX}{choice.holder}" not in versions
+                and (
+                    not choice.turn
+                    or versions.get(f"{choice.place.queue}{QUEUE_CLAIM_KEY}", 0) == choice.turn.version
+                )
             }
         return 0
 
-    async def _unclaimed(self, choices: list[Choice]) -> list[Choice]:
+    async def _unclaimed(self, choices: list[ClaimCandidate]) -> list[ClaimCandidate]:
         """Return the chosen tasks that no node has claimed, judging by their record versions."""
         while True:
             try:
@@ -373,7 +382,7 @@ class Worker:
             else:
                 return [choice for choice in choices if versions.get(str(choice.place)) == choice.version]
 
-    async def _items(self, choices: list[Choice]) -> list[Item]:
+    async def _items(self, choices: list[ClaimCandidate]) -> list[Item]:
         return await self._store.get_all([str(choice.place) for choice in choices])
 
     async def read(self, key: str) -> Item | None:
@@ -418,7 +427,9 @@ class Worker:
             except LimitError as error:
                 if not attempt:
                     _log.warning("cannot store the outcome of %s yet: %s", next(iter(expect)), error)
-                await asyncio.sleep(exponential(attempt, RETRY_DELAY_SECONDS, MAX_FULL_STORE_DELAY_SECONDS))
+                await asyncio.sleep(
+                    exponential_delay(attempt, RETRY_DELAY_SECONDS, MAX_FULL_STORE_DELAY_SECONDS)
+                )
         raise AssertionError("unreachable")
 
     async def clear(self, prefix: str) -> None:

@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-__all__ = ["Agenda"]
+__all__ = ["CallbackQueue"]
 
 
 def _do_nothing() -> None:
     """The default `wake`: the owner of the vat calls `run` itself."""
 
 
-class Agenda:
+class CallbackQueue:
     """A FIFO queue of callbacks.
 
     Attributes:

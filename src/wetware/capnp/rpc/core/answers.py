@@ -32,7 +32,7 @@ from wetware.capnp.rpc.core.wire import (
     Descriptor,
     Target,
 )
-from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, for_peer
+from wetware.capnp.rpc.exceptions import FailedError, ProtocolError, encode_for_peer
 from wetware.errors import WetwareError
 
 if TYPE_CHECKING:
@@ -101,7 +101,9 @@ class AnswerEntry:
             return None
         if isinstance(target, RemotePromise):
             target.mark_used()
-        question = connection.questions.ask(target.address(), interface_id, method_id, content, 0, YOURSELF)
+        question = connection.questions.send_call(
+            target.address(), interface_id, method_id, content, 0, YOURSELF
+        )
         if isinstance(question, Question):
             question.tail = True
             self.tail = question
@@ -129,7 +131,7 @@ class AnswerEntry:
         content = answer.content
         if answer.failure is not None or content is None:
             error = answer.failure or FailedError("the call has no results")
-            wire.exception(self.id, *for_peer(error), release_params=False, no_finish=False)
+            wire.exception(self.id, *encode_for_peer(error), release_params=False, no_finish=False)
             return
         descriptors: Sequence[Descriptor] = ()
         try:
@@ -143,7 +145,7 @@ class AnswerEntry:
                     or len(connection.exports.entries) + len(caps) > limits.exports
                 )
             ):
-                refusal = answers.refuse_results(len(caps))
+                refusal = answers.results_limit_error(len(caps))
                 if refusal is not None:
                     wire.exception(self.id, _OVERLOADED, refusal, release_params=False, no_finish=False)
                     return
@@ -151,8 +153,8 @@ class AnswerEntry:
                 descriptors = connection.exports.describe_all(caps)
             wire.results(self.id, content, descriptors, no_finish=not descriptors)
         except WetwareError as failure:
-            connection.exports.take_back(descriptors)
-            wire.exception(self.id, *for_peer(failure), release_params=False, no_finish=False)
+            connection.exports.release_descriptors(descriptors)
+            wire.exception(self.id, *encode_for_peer(failure), release_params=False, no_finish=False)
             return
         if descriptors:
             self.content = content
@@ -160,7 +162,7 @@ class AnswerEntry:
         else:
             del answers.entries[self.id]
 
-    def points_home(self, path: Path) -> Descriptor | None:
+    def caller_hosted_descriptor(self, path: Path) -> Descriptor | None:
         """Return the descriptor sent for `path` if the caller hosts that capability, or else None."""
         if self.tail is not None:
             return (RECEIVER_ANSWER, self.tail.id, path)
@@ -289,7 +291,7 @@ class Answers:
         """Drop the exports that `Finish` messages have released."""
         finished, self.finished = self.finished, []
         for entry in finished:
-            self._connection.exports.take_back(entry.descriptors)
+            self._connection.exports.release_descriptors(entry.descriptors)
 
     def target(self, target: Target) -> Cap:
         """Return the capability that a message target names."""
@@ -326,7 +328,7 @@ class Answers:
             if entry.answer is not None and not entry.answer.done and not entry.taken:
                 entry.answer.cancel()
 
-    def refuse_results(self, caps: int) -> str | None:
+    def results_limit_error(self, caps: int) -> str | None:
         """Return why results with this many capabilities would exceed a limit, or None."""
         connection = self._connection
         limits = connection.limits

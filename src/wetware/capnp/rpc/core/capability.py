@@ -141,17 +141,17 @@ class Answer(hooks.Answer):
         """Cancel this answer if nothing depends on it; return the answer to cancel next."""
         raise NotImplementedError
 
-    def _waits_for(self) -> Answer | None:
+    def _dependency(self) -> Answer | None:
         """Return the answer that this one depends on."""
         return self._inner
 
-    def leads_to(self, other: Answer) -> bool:
+    def depends_on(self, other: Answer) -> bool:
         """Return whether this answer depends on `other`."""
         answer: Answer | None = self
         while answer is not None:
             if answer is other:
                 return True
-            answer = answer._waits_for()
+            answer = answer._dependency()
         return False
 
     def take(self) -> Content:

@@ -30,7 +30,7 @@ from wetware.errors import LimitError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.capnp.rpc.core.agenda import Agenda
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Cap
     from wetware.capnp.rpc.core.handoff import Handoff
     from wetware.capnp.rpc.core.wire import Descriptor, Target, Wire
@@ -77,7 +77,7 @@ class Connection:
 
     def __init__(
         self,
-        agenda: Agenda,
+        agenda: CallbackQueue,
         wire: Wire,
         bootstrap: Callable[[], Cap | None] | None = None,
         *,
@@ -106,7 +106,7 @@ class Connection:
         """Return the peer's bootstrap capability. It is requested only once while it is held."""
         known = self._bootstrap() if self._bootstrap is not None else None
         if known is None:
-            known = self.questions.ask_bootstrap().pipeline(())
+            known = self.questions.send_bootstrap().pipeline(())
             self._bootstrap = weakref.ref(known)
         return known
 
@@ -144,7 +144,7 @@ class Connection:
         if handoff is not None:
             handoff.disconnect()
 
-    def wire_release(self, export: int, count: int) -> None:
+    def send_release(self, export: int, count: int) -> None:
         """Send a `Release`, unless the connection has ended."""
         if self.error is None:
             self.wire.release(export, count)
@@ -180,7 +180,7 @@ class Connection:
 
     def on_unimplemented_resolve(self, descriptor: Descriptor) -> None:
         """Handle an `Unimplemented` that echoes a `Resolve`: its capability counts as released."""
-        self.exports.take_back([descriptor])
+        self.exports.release_descriptors([descriptor])
 
     @property
     def idle(self) -> bool:
@@ -195,7 +195,7 @@ class Connection:
         )
 
 
-def promise(agenda: Agenda) -> PromiseCap:
+def promise(agenda: CallbackQueue) -> PromiseCap:
     """Create a promise, to be settled by `resolve`."""
     cap = PromiseCap(agenda)
     cap.held = True

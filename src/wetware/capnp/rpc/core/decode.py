@@ -33,7 +33,7 @@ from wetware.capnp.rpc.core.wire import (
     Target,
 )
 from wetware.capnp.rpc.exceptions import MAX_REASON, ProtocolError, call_error
-from wetware.capnp.wire.message import over_budget
+from wetware.capnp.wire.message import traversal_limit_error
 from wetware.capnp.wire.reader import blob_at, follow
 
 if TYPE_CHECKING:
@@ -47,10 +47,10 @@ if TYPE_CHECKING:
 __all__ = ["Decoder"]
 
 _pointer: Final = Struct("<iI").unpack_from
-_IHH: Final = Struct("<IHH").unpack_from
-_HHI: Final = Struct("<HHI").unpack_from
-_HH: Final = Struct("<HH").unpack_from
-_II: Final = Struct("<II").unpack_from
+_UNPACK_U32_U16_U16: Final = Struct("<IHH").unpack_from
+_UNPACK_U16_U16_U32: Final = Struct("<HHI").unpack_from
+_UNPACK_TWO_U16: Final = Struct("<HH").unpack_from
+_UNPACK_TWO_U32: Final = Struct("<II").unpack_from
 _CALL_DATA: Final = Struct("<IHHQ").unpack_from
 
 # Fast paths for the layouts that this library writes (and, for results, the C++ implementation). They read
@@ -60,15 +60,15 @@ _CALL_FIELD: Final = Struct("<IHHQQ40xI20xHH12xQ").unpack_from
 _RESULTS: Final = Struct("<IHH8xQ8xQ").unpack_from
 _ONE_CAPABILITY: Final = Struct("<8sHHIQ").unpack_from
 
-Place = tuple["Segment", int, int, int]
+StructLocation = tuple["Segment", int, int, int]
 """A struct: its segment, and the byte offsets of its data, its pointers and its end."""
 
-_NULL_STRUCT: Place = (bytes(64), 0, 0, 0)
+_NULL_STRUCT: StructLocation = (bytes(64), 0, 0, 0)
 
 MAX_HANDOFF_ID_BYTES: Final = 256
 
 
-def _struct(m: RpcMessage, s: Segment, p: int) -> Place:
+def _struct(m: RpcMessage, s: Segment, p: int) -> StructLocation:
     """Follow the struct pointer at byte `p`."""
     lo, hi = _pointer(s, p)
     if lo & 3:
@@ -181,19 +181,21 @@ class Decoder:
             return
         handler(message, s, q)
         if message.budget < 0:
-            raise over_budget()
+            raise traversal_limit_error()
 
     # --- fast paths: each returns whether the message had the expected layout
 
     def _fast_call(self, m: RpcMessage, s: Segment, size: int) -> bool:
         target: Target
-        if size >= 104 and s[48:72] == layout.TO_IMPORT:
+        if size >= 104 and s[48:72] == layout.POINTER_TO_IMPORT:
             number, method, send_to, interface, flags, cap, kind, table = _CALL_IMPORT(s, 24)
             if kind or send_to:
                 return False
             m.pointer = 88
             target = (cap, None)
-        elif size >= 136 and s[48:88] == layout.TO_FIELD and s[96:112] == layout.ONE_STEP:
+        elif (
+            size >= 136 and s[48:88] == layout.POINTER_TO_FIELD and s[96:112] == layout.SINGLE_FIELD_TRANSFORM
+        ):
             number, method, send_to, interface, flags, question, kind, field, table = _CALL_FIELD(s, 24)
             if kind != 1 or send_to:
                 return False
@@ -222,7 +224,7 @@ class Decoder:
             return False
         descriptors: tuple[Descriptor, ...] = ()
         if table:
-            if self._questions.drop_unheld(number, release_params=not bits & 1):
+            if self._questions.drop_unreferenced(number, release_params=not bits & 1):
                 return True
             descriptors = self._table(m, s, 56)
         m.pointer = 48
@@ -234,14 +236,14 @@ class Decoder:
     def _fast_finish(self, _: RpcMessage, s: Segment, size: int) -> bool:
         if size < 32:
             return False
-        number, bits = _II(s, 24)
+        number, bits = _UNPACK_TWO_U32(s, 24)
         self._answers.on_finish(number, release_results=not bits & 1, after_delivery=not bits & 2)
         return True
 
     def _fast_release(self, _: RpcMessage, s: Segment, size: int) -> bool:
         if size < 32:
             return False
-        number, count = _II(s, 24)
+        number, count = _UNPACK_TWO_U32(s, 24)
         self._connection.on_release(number, count)
         return True
 
@@ -250,13 +252,13 @@ class Decoder:
     def _path(self, m: RpcMessage, s: Segment, p: int) -> tuple[int, tuple[int, ...]]:
         """Read a `PromisedAnswer`; return its question id and path."""
         s, o, q, e = _struct(m, s, p)
-        number = _II(s, o)[0] if q > o else 0
+        number = _UNPACK_TWO_U32(s, o)[0] if q > o else 0
         if q >= e:
             return number, ()
         s, at, count, data, pointers = _list(m, s, q, self._connection.limits.path)
         path = []
         for _ in range(count):
-            kind, index = _HH(s, at) if data else (0, 0)
+            kind, index = _UNPACK_TWO_U16(s, at) if data else (0, 0)
             if kind == 1:
                 path.append(index)
             elif kind:
@@ -266,7 +268,7 @@ class Decoder:
 
     def _target(self, m: RpcMessage, s: Segment, p: int) -> Target:
         s, o, q, e = _struct(m, s, p)
-        number, kind = _II(s, o) if q > o else (0, 0)
+        number, kind = _UNPACK_TWO_U32(s, o) if q > o else (0, 0)
         kind &= 0xFFFF
         if kind == 0:
             return number, None
@@ -275,7 +277,7 @@ class Decoder:
         raise ProtocolError("unknown message target type")
 
     def _descriptor(self, m: RpcMessage, s: Segment, o: int, q: int, e: int) -> Descriptor:
-        kind, flags, number = _HHI(s, o) if q > o else (0, 0, 0)
+        kind, flags, number = _UNPACK_U16_U16_U32(s, o) if q > o else (0, 0, 0)
         if kind == RECEIVER_ANSWER:
             if q >= e:
                 raise DecodeError("a capability descriptor is missing its promised answer")
@@ -283,7 +285,7 @@ class Decoder:
             return kind, number, path
         if kind == THIRD_PARTY_HOSTED:
             s, o, q, e = _struct(m, s, q) if q < e else _NULL_STRUCT
-            return kind, _II(s, o)[0] if q > o else 0, tuple(_handoff_id(m, s, q, e))
+            return kind, _UNPACK_TWO_U32(s, o)[0] if q > o else 0, tuple(_handoff_id(m, s, q, e))
         if kind > THIRD_PARTY_HOSTED:
             raise ProtocolError(f"unknown capability descriptor type {kind}")
         if kind == SENDER_HOSTED and flags & layout.TRANSFERABLE_FLAG:
@@ -353,7 +355,7 @@ class Decoder:
         s, o, q, e = _struct(m, s, p)
         if q <= o:
             raise DecodeError("Return message has no answer id")
-        number, flags, kind = _IHH(s, o)
+        number, flags, kind = _UNPACK_U32_U16_U16(s, o)
         release = not flags & 1
         no_finish = flags & 2 != 0
         questions = self._connection.questions
@@ -361,35 +363,35 @@ class Decoder:
             if q >= e:
                 raise DecodeError("Return message has no results")
             descriptors = self._payload(m, s, q)
-            if descriptors and questions.drop_unheld(number, release_params=release):
+            if descriptors and questions.drop_unreferenced(number, release_params=release):
                 return
             questions.on_results(number, m, descriptors, release_params=release, no_finish=no_finish)
         elif kind == EXCEPTION:
             error = call_error(*self._exception(m, s, q)) if q < e else call_error(0, "")
             questions.on_exception(number, error, release_params=release, no_finish=no_finish)
         else:
-            other = _II(s, o + 8)[0] if q - o >= 16 else 0
+            other = _UNPACK_TWO_U32(s, o + 8)[0] if q - o >= 16 else 0
             questions.on_other(number, kind, other, release_params=release, no_finish=no_finish)
 
     def _finish(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, _ = _struct(m, s, p)
-        number, flags = _II(s, o) if q > o else (0, 0)
+        number, flags = _UNPACK_TWO_U32(s, o) if q > o else (0, 0)
         self._connection.answers.on_finish(
             number, release_results=not flags & 1, after_delivery=not flags & 2
         )
 
     def _release(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, _ = _struct(m, s, p)
-        number, count = _II(s, o) if q > o else (0, 0)
+        number, count = _UNPACK_TWO_U32(s, o) if q > o else (0, 0)
         self._connection.on_release(number, count)
 
     def _bootstrap(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, _ = _struct(m, s, p)
-        self._connection.answers.on_bootstrap(_II(s, o)[0] if q > o else 0)
+        self._connection.answers.on_bootstrap(_UNPACK_TWO_U32(s, o)[0] if q > o else 0)
 
     def _resolve(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, e = _struct(m, s, p)
-        promise, kind = _II(s, o) if q > o else (0, 0)
+        promise, kind = _UNPACK_TWO_U32(s, o) if q > o else (0, 0)
         kind &= 0xFFFF
         if kind == 0 and q < e:
             s, o, q, e = _struct(m, s, q)
@@ -401,7 +403,7 @@ class Decoder:
 
     def _disembargo(self, m: RpcMessage, s: Segment, p: int) -> None:
         s, o, q, e = _struct(m, s, p)
-        number, kind = _II(s, o) if q > o else (0, 0)
+        number, kind = _UNPACK_TWO_U32(s, o) if q > o else (0, 0)
         kind &= 0xFFFF
         if q >= e:
             raise DecodeError("Disembargo message has no target")
@@ -421,7 +423,7 @@ class Decoder:
         s, o, q, e = _struct(m, s, p)
         if q <= o or q >= e:
             raise DecodeError("Provide message has no question id or target")
-        handoff.on_provide(_II(s, o)[0], self._target(m, s, q), _handoff_id(m, s, q + 8, e))
+        handoff.on_provide(_UNPACK_TWO_U32(s, o)[0], self._target(m, s, q), _handoff_id(m, s, q + 8, e))
 
     def _accept(self, m: RpcMessage, s: Segment, p: int) -> None:
         handoff = self._connection.handoff
@@ -431,7 +433,7 @@ class Decoder:
         s, o, q, e = _struct(m, s, p)
         if q <= o:
             raise DecodeError("Accept message has no question id")
-        handoff.on_accept(_II(s, o)[0], _handoff_id(m, s, q, e), _handoff_id(m, s, q + 8, e))
+        handoff.on_accept(_UNPACK_TWO_U32(s, o)[0], _handoff_id(m, s, q, e), _handoff_id(m, s, q + 8, e))
 
     def _abort(self, m: RpcMessage, s: Segment, p: int) -> None:
         self._connection.on_abort(self._exception(m, s, p)[1])
@@ -447,17 +449,17 @@ class Decoder:
             raise ProtocolError("the peer sent an empty Unimplemented message")
         s, o, q, e = _struct(m, s, q)
         if which == 2 and q - o >= 8:
-            number, _, send_to = _IHH(s, o)
+            number, _, send_to = _UNPACK_U32_U16_U16(s, o)
             connection.on_unimplemented_call(number, elsewhere=send_to == YOURSELF)
         elif which in (8, 10, 11) and q > o:  # Bootstrap, Provide, Accept
-            connection.on_unimplemented_call(_II(s, o)[0], elsewhere=False)
+            connection.on_unimplemented_call(_UNPACK_TWO_U32(s, o)[0], elsewhere=False)
         elif which == 5 and q < e:
-            if _II(s, o)[1] & 0xFFFF == 0:
+            if _UNPACK_TWO_U32(s, o)[1] & 0xFFFF == 0:
                 s, o, q, e = _struct(m, s, q)
                 connection.on_unimplemented_resolve(self._descriptor(m, s, o, q, e))
         elif which == 3:
             connection.tail_calls = False
-        elif which == 13 and q > o and _II(s, o)[1] & 0xFFFF == layout.DISEMBARGO_ACCEPT:
+        elif which == 13 and q > o and _UNPACK_TWO_U32(s, o)[1] & 0xFFFF == layout.DISEMBARGO_ACCEPT:
             pass  # the Accept fails or times out, and the vine is used
         else:
             raise ProtocolError(f"the peer does not implement the required message type {which}")

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 from wetware.capnp.rpc.core.capability import BrokenCap
 from wetware.capnp.rpc.core.promise import PromiseCap
 from wetware.capnp.rpc.core.remote import ImportCap
-from wetware.capnp.rpc.core.tables import Ids
+from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import RECEIVER_HOSTED, Descriptor, Target
 from wetware.capnp.rpc.exceptions import ProtocolError
 
@@ -38,7 +38,7 @@ class Embargoes:
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
-        self._ids = Ids()
+        self._ids = IdAllocator()
         self.entries: dict[int, tuple[PromiseCap, Cap]] = {}
 
     def impose(self, address: Target, target: Cap) -> Cap:
@@ -46,7 +46,7 @@ class Embargoes:
         connection = self._connection
         if connection.error is not None:
             return BrokenCap(connection.error)
-        number = self._ids.take()
+        number = self._ids.allocate()
         promise = PromiseCap(connection.agenda)
         self.entries[number] = (promise, target)
         connection.wire.disembargo(address, number, reply=False)
@@ -57,7 +57,7 @@ class Embargoes:
         found = self.entries.pop(number, None)
         if found is None:
             raise ProtocolError(f"unknown embargo {number}")
-        self._ids.give_back(number)
+        self._ids.free(number)
         promise, target = found
         promise.resolve(target)
 
@@ -68,12 +68,12 @@ class Embargoes:
         descriptor: Descriptor | None
         if path is None:
             cap = connection.exports.get(where)
-            descriptor = connection.exports.points_home(where)
+            descriptor = connection.exports.caller_hosted_descriptor(where)
         else:
             entry = connection.answers.entries.get(where)
             if entry is None or entry.answer is None:
                 raise ProtocolError(f"the disembargo is addressed to answer {where}, which does not exist")
-            descriptor = entry.points_home(path)
+            descriptor = entry.caller_hosted_descriptor(path)
             cap = entry.answer.pipe(path)
         if descriptor is None:
             raise ProtocolError("the disembargo target does not resolve back to its sender")
@@ -98,7 +98,7 @@ class Embargoes:
             and end.transferable
         ):
             # Any round trip will do. Without it, the peer's next call could overtake ours (rule 4).
-            third.questions.ask_bootstrap().listen(lambda _: self._reply(address, number))
+            third.questions.send_bootstrap().listen(lambda _: self._reply(address, number))
         else:
             self._reply(address, number)
 

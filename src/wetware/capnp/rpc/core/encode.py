@@ -17,7 +17,7 @@ from collections import deque
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
-from wetware.capnp.hooks import AT_ONCE, NO_PIPELINING
+from wetware.capnp.hooks import FLUSH_IMMEDIATELY, NO_PIPELINING
 from wetware.capnp.rpc.core import layout
 from wetware.capnp.rpc.core.payload import RpcMessage
 from wetware.capnp.rpc.core.wire import SENDER_HOSTED, THIRD_PARTY_HOSTED, TRANSFERABLE
@@ -31,9 +31,9 @@ if TYPE_CHECKING:
     from wetware.capnp.hooks import Content
     from wetware.capnp.rpc.core.wire import Descriptor, Target
 
-__all__ = ["LARGE", "Encoder"]
+__all__ = ["SEPARATE_CHUNK_BYTES", "Encoder"]
 
-Piece = bytes | bytearray | memoryview
+Chunk = bytes | bytearray | memoryview
 
 _MAX_ECHOED_CAPABILITIES: Final = 4096
 """The maximum number of capabilities in an unknown multi-segment message that is echoed."""
@@ -41,14 +41,14 @@ _MAX_ECHOED_CAPABILITIES: Final = 4096
 SPILL_BYTES: Final = 8 << 10
 """Once this many bytes are queued, they are written immediately, so that the peer can start working."""
 
-LARGE: Final = 32 << 10
+SEPARATE_CHUNK_BYTES: Final = 32 << 10
 """The size in bytes from which content is sent as a separate chunk."""
 
 
 _DESCRIPTOR: Final = Struct("<HHIQ")
-_QQ: Final = Struct("<QQ")
-_Q: Final = Struct("<Q")
-_unpack_q: Final = _Q.unpack_from
+_TWO_U64: Final = Struct("<QQ")
+_U64: Final = Struct("<Q")
+_unpack_q: Final = _U64.unpack_from
 
 # Boolean fields whose default is true are stored inverted: a set bit means false.
 _KEEP_PARAMS: Final = 1
@@ -72,7 +72,7 @@ class Encoder:
         size: their total size in bytes.
         urgent: whether the peer waits for any of them; otherwise they can wait for the next write.
         probe: returns the bytes buffered in the transport; None while that buffer is small. While it is set,
-            results count towards `answers_waiting`.
+            results count towards `queued_result_bytes`.
         backlog: for each counted result, its end offset in the outgoing stream and its size.
         trace: an optional callback that gets each framed message.
     """
@@ -95,7 +95,7 @@ class Encoder:
     def __init__(self, limit: int, wake: Callable[[], None], spill: Callable[[], None]) -> None:
         self._limit = limit
         self._small_message_bytes = min(limit, SMALL_MESSAGE)
-        self.pieces: list[Piece] = []
+        self.pieces: list[Chunk] = []
         self.size = 0
         self.urgent = False
         self._bytes_taken = 0
@@ -112,7 +112,7 @@ class Encoder:
         return self.size if self.probe is None else self.size + self.probe()
 
     @property
-    def answers_waiting(self) -> int:
+    def queued_result_bytes(self) -> int:
         """The unsent bytes of results that were queued while the transport was full."""
         answers = self.backlog
         if answers:
@@ -121,7 +121,7 @@ class Encoder:
                 self._answers_bytes -= answers.popleft()[1]
         return self._answers_bytes
 
-    def take(self) -> list[Piece]:
+    def take(self) -> list[Chunk]:
         """Remove and return the chunks to send."""
         pieces, self.pieces = self.pieces, []
         self._bytes_taken += self.size
@@ -142,12 +142,12 @@ class Encoder:
             return _copy(content)
         return content
 
-    def _body(self, content: Content) -> tuple[int, Piece]:
+    def _body(self, content: Content) -> tuple[int, Chunk]:
         """Return the content's root pointer and its remaining bytes.
 
         The pointer is adjusted for one extra word between the pointer and the content.
         """
-        body: Piece
+        body: Chunk
         if content.__class__ is MessageBuilder and content.more is None:
             segment = content.segment
             (root,) = _unpack_q(segment, 8)
@@ -174,12 +174,12 @@ class Encoder:
             return root, body  # null, a capability or an empty struct: there is no offset to adjust
         return root + 4, body
 
-    def _send(self, head: bytes, body: Piece, tail: bytes, *, at_once: bool = False) -> None:
+    def _send(self, head: bytes, body: Chunk, tail: bytes, *, at_once: bool = False) -> None:
         self.urgent = True
         first = not self.pieces
         if first and not at_once:
             self.wake()
-        if len(body) < LARGE:
+        if len(body) < SEPARATE_CHUNK_BYTES:
             head = head + body + tail if tail else head + body
             size = self.size = self.size + len(head)
             self.pieces.append(head)
@@ -241,7 +241,7 @@ class Encoder:
                 send_to,
                 interface_id,
                 flags,
-                layout.TO_IMPORT,
+                layout.POINTER_TO_IMPORT,
                 number,
                 root,
                 table_pointer,
@@ -255,9 +255,9 @@ class Encoder:
                 send_to,
                 interface_id,
                 flags,
-                layout.TO_FIELD,
+                layout.POINTER_TO_FIELD,
                 number,
-                layout.ONE_STEP,
+                layout.SINGLE_FIELD_TRANSFORM,
                 1 | path[0] << 16,
                 root,
                 table_pointer,
@@ -279,8 +279,8 @@ class Encoder:
                 number,
                 layout.composite(12, 13, steps) if steps else 0,
             )
-            head += _encode_path(path) + _QQ.pack(root, table_pointer)
-        self._send(head, body, table, at_once=bool(hints & AT_ONCE))
+            head += _encode_path(path) + _TWO_U64.pack(root, table_pointer)
+        self._send(head, body, table, at_once=bool(hints & FLUSH_IMMEDIATELY))
 
     def results(
         self, answer: int, content: Content, descriptors: Sequence[Descriptor], *, no_finish: bool
@@ -332,16 +332,18 @@ class Encoder:
     def finish(self, question: int, *, release_results: bool) -> None:
         """Send a `Finish`."""
         flags = _NO_WORKAROUND if release_results else _NO_WORKAROUND | _KEEP_RESULTS
-        self._queue(layout.SHORT.pack(4, layout.FINISH_HEAD, question, flags))
+        self._queue(layout.SHORT_MESSAGE_FORMAT.pack(4, layout.FINISH_HEAD, question, flags))
 
     def release(self, export: int, count: int) -> None:
         """Send a `Release`."""
-        self._queue(layout.SHORT.pack(4, layout.RELEASE_HEAD, export, count))
+        self._queue(layout.SHORT_MESSAGE_FORMAT.pack(4, layout.RELEASE_HEAD, export, count))
 
     def bootstrap(self, question: int) -> None:
         """Send a `Bootstrap`."""
         self._queue_urgent(
-            layout.BOOTSTRAP_ALL.pack(0, 5, layout.ROOT, layout.BOOTSTRAP, layout.TO_BOOTSTRAP, question, 0)
+            layout.BOOTSTRAP_MESSAGE_FORMAT.pack(
+                0, 5, layout.ROOT, layout.BOOTSTRAP, layout.POINTER_TO_BOOTSTRAP, question, 0
+            )
         )
 
     def resolve(self, promise: int, descriptor: Descriptor) -> None:
@@ -353,7 +355,7 @@ class Encoder:
             5 + (len(entry) >> 3),
             layout.ROOT,
             layout.RESOLVE,
-            layout.TO_RESOLVE,
+            layout.POINTER_TO_RESOLVE,
             promise,
             0,
             0,
@@ -369,7 +371,7 @@ class Encoder:
             5 + (len(error) >> 3),
             layout.ROOT,
             layout.RESOLVE,
-            layout.TO_RESOLVE,
+            layout.POINTER_TO_RESOLVE,
             promise,
             1,
             0,
@@ -386,7 +388,7 @@ class Encoder:
             5 + (len(rest) >> 3),
             layout.ROOT,
             layout.DISEMBARGO,
-            layout.TO_RESOLVE,
+            layout.POINTER_TO_RESOLVE,
             embargo,
             1 if reply else 0,
             0,
@@ -414,7 +416,9 @@ class Encoder:
         to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
         size = 6 + (len(rest) >> 3)
         self._queue_urgent(
-            layout.HANDOFF_HEAD.pack(size, layout.ROOT, kind, layout.TO_HANDOFF, word, pointer, to_second)
+            layout.HANDOFF_HEAD.pack(
+                size, layout.ROOT, kind, layout.POINTER_TO_HANDOFF, word, pointer, to_second
+            )
             + rest
         )
 
@@ -436,7 +440,7 @@ class Encoder:
         """Echo an unknown message as `Unimplemented`."""
         segments = message.segments
         if len(segments) == 1:
-            segment: Piece = segments[0]
+            segment: Chunk = segments[0]
         else:
             # the echo carries no capabilities
             message.caps = [None] * _MAX_ECHOED_CAPABILITIES
@@ -462,7 +466,7 @@ def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
         kind, number, path = descriptors[0]
         if path is None and kind != TRANSFERABLE:
             return layout.ONE_CAPABILITY.pack(layout.ONE_CAPABILITY_TAG, kind, 0, number, 0)
-    out = bytearray(_Q.pack(count << 2 | 1 << 32 | 1 << 48))
+    out = bytearray(_U64.pack(count << 2 | 1 << 32 | 1 << 48))
     later = b""
     for index, (kind, number, path) in enumerate(descriptors):
         if kind == TRANSFERABLE:
@@ -475,9 +479,11 @@ def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
             out += _DESCRIPTOR.pack(kind, 0, 0, layout.struct(at, to, 1, 1))
             steps = len(path)
             if kind == THIRD_PARTY_HOSTED:
-                later += _QQ.pack(number, layout.byte_list(0, 1, steps)) + _padded(bytes(path))
+                later += _TWO_U64.pack(number, layout.byte_list(0, 1, steps)) + _padded(bytes(path))
             else:
-                later += _QQ.pack(number, layout.composite(0, 1, steps) if steps else 0) + _encode_path(path)
+                later += _TWO_U64.pack(number, layout.composite(0, 1, steps) if steps else 0) + _encode_path(
+                    path
+                )
     return bytes(out) + later
 
 
@@ -485,9 +491,9 @@ def _target(target: Target) -> bytes:
     """Encode a `MessageTarget`, followed by the objects that it points to."""
     number, path = target
     if path is None:
-        return _QQ.pack(number, 0)
-    answer = _QQ.pack(number, layout.composite(0, 1, len(path)) if path else 0)
-    return _QQ.pack(1 << 32, layout.struct(0, 1, 1, 1)) + answer + _encode_path(path)
+        return _TWO_U64.pack(number, 0)
+    answer = _TWO_U64.pack(number, layout.composite(0, 1, len(path)) if path else 0)
+    return _TWO_U64.pack(1 << 32, layout.struct(0, 1, 1, 1)) + answer + _encode_path(path)
 
 
 def _padded(data: bytes) -> bytes:
@@ -498,7 +504,7 @@ def _encode_path(path: Sequence[int]) -> bytes:
     """Encode a list of `PromisedAnswer.Op` with its tag; an empty path takes no bytes."""
     if not path:
         return b""
-    return _Q.pack(len(path) << 2 | 1 << 32) + b"".join([_Q.pack(1 | step << 16) for step in path])
+    return _U64.pack(len(path) << 2 | 1 << 32) + b"".join([_U64.pack(1 | step << 16) for step in path])
 
 
 def _exception(kind: int, reason: str) -> bytes:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.capnp.rpc.core.capability import BrokenCap, Cap
 from wetware.capnp.rpc.core.local import LocalCap
 from wetware.capnp.rpc.core.remote import ImportCap, RemotePromise
-from wetware.capnp.rpc.core.tables import Ids
+from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import (
     NONE,
     RECEIVER_ANSWER,
@@ -30,7 +30,7 @@ from wetware.capnp.rpc.core.wire import (
     TRANSFERABLE,
     Descriptor,
 )
-from wetware.capnp.rpc.exceptions import ProtocolError, for_peer
+from wetware.capnp.rpc.exceptions import ProtocolError, encode_for_peer
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class Exports:
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
-        self._ids = Ids()
+        self._ids = IdAllocator()
         self._by_cap: dict[int, Export] = {}
         self.entries: dict[int, Export] = {}
 
@@ -119,10 +119,10 @@ class Exports:
         if entry is None:
             handoff = self._connection.handoff
             if handoff is not None and isinstance(cap, ImportCap) and cap.transferable:
-                descriptor = handoff.give(cap)
+                descriptor = handoff.start_handoff(cap)
                 if descriptor is not None:
                     return descriptor
-            number = self._ids.take()
+            number = self._ids.allocate()
             entry = self.entries[number] = self._by_cap[key] = Export(number, cap)
             if promise:
                 if cap.is_promise:
@@ -138,7 +138,7 @@ class Exports:
 
     def add_vine(self, vine: Vine) -> Export:
         """Export a vine with one reference."""
-        number = self._ids.take()
+        number = self._ids.allocate()
         entry = self.entries[number] = Export(number, vine)
         entry.count = 1
         return entry
@@ -173,10 +173,10 @@ class Exports:
         entry.count -= count
         if entry.count == 0:
             del self.entries[entry.id]
-            self._ids.give_back(entry.id)
+            self._ids.free(entry.id)
             self._forget(entry)
 
-    def take_back(self, descriptors: Sequence[Descriptor]) -> None:
+    def release_descriptors(self, descriptors: Sequence[Descriptor]) -> None:
         """Decrement the reference counts of the capabilities in an outgoing payload."""
         entries = self.entries
         for kind, number, _path in descriptors:
@@ -185,7 +185,7 @@ class Exports:
                 if entry is not None:
                     self._decrement(entry, 1)
 
-    def points_home(self, number: int) -> Descriptor | None:
+    def caller_hosted_descriptor(self, number: int) -> Descriptor | None:
         """Return this export's `Resolve` descriptor if it named one of the peer's own capabilities."""
         entry = self.entries.get(number)
         if entry is None or entry.resolution is None or entry.resolution[0] not in _RECEIVER_KINDS:
@@ -227,7 +227,7 @@ class Exports:
         self._forget(entry)
         if isinstance(new, BrokenCap):
             entry.resolution = _NULL_DESCRIPTOR
-            connection.wire.resolve_broken(entry.id, *for_peer(new.error))
+            connection.wire.resolve_broken(entry.id, *encode_for_peer(new.error))
         else:
             entry.resolution = self.describe(new)
             connection.wire.resolve(entry.id, entry.resolution)

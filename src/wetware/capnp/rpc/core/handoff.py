@@ -33,7 +33,7 @@ from wetware.capnp.rpc.core.provisions import (
     MAX_OPEN_PROVISIONS,
     PROVISION_TIMEOUT_SECONDS,
     ProvisionKey,
-    refused,
+    accept_refused_error,
 )
 from wetware.capnp.rpc.core.wire import THIRD_PARTY_HOSTED
 from wetware.capnp.rpc.exceptions import ProtocolError
@@ -98,7 +98,7 @@ class Handoff:
 
     # --- as giver
 
-    def give(self, cap: ImportCap) -> Descriptor | None:
+    def start_handoff(self, cap: ImportCap) -> Descriptor | None:
         """Start to hand off an import of another connection to the peer; return None to proxy it instead."""
         home = cap.connection
         if not self.peer_accepts or home is None or home.handoff is None:
@@ -182,7 +182,7 @@ class Handoff:
 
         def start() -> Answer:
             if not (self.peer_accepts and self.network.allows_recipient(self.peer)):
-                return failed_answer(refused())
+                return failed_answer(accept_refused_error())
             key = ProvisionKey(provision[TOKEN_BYTES:], self.peer, provision[:TOKEN_BYTES])
             return self.provisions.accept(key, embargo, self.connection.agenda)
 
@@ -245,7 +245,7 @@ class _OutgoingHandoff:
         if not question.done:
             question.returned = True  # no `Return` will come, so the `Finish` frees the id
             self._host.connection.questions.finish(question)
-            question.settle(None, refused())
+            question.settle(None, accept_refused_error())
         del self._recipient.vines[self.vine.id]
         self._recipient.connection.exports.keep_vine(self.vine, cap)
         del self.vine  # so that the import is released as soon as the export is

@@ -107,9 +107,9 @@ class Imports:
         """Queue the release of an import. Called by destructors, in any thread."""
         if not entry.queued:
             entry.queued = True
-            self._connection.agenda.post(self._release_unheld, entry)
+            self._connection.agenda.post(self._release_unreferenced, entry)
 
-    def _release_unheld(self, entry: Import) -> None:
+    def _release_unreferenced(self, entry: Import) -> None:
         entry.queued = False
         if self.entries.get(entry.id) is entry and (entry.cap is None or entry.cap() is None):
             self.released_by_collector += 1
@@ -119,13 +119,13 @@ class Imports:
         """Remove the entry and release all its references."""
         if self.entries.get(entry.id) is entry:
             del self.entries[entry.id]
-            self._connection.wire_release(entry.id, entry.count)
+            self._connection.send_release(entry.id, entry.count)
 
     def refuse(self, descriptors: Sequence[Descriptor]) -> None:
         """Release the capabilities of a payload that is refused."""
         for kind, number, _path in descriptors:
             if kind in (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANSFERABLE):
-                self._connection.wire_release(number, 1)
+                self._connection.send_release(number, 1)
 
     def on_resolve(self, promise: int, descriptor: Descriptor) -> None:
         """Resolve an imported promise."""

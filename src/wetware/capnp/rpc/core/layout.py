@@ -39,22 +39,22 @@ UNIMPLEMENTED, ABORT, CALL, RETURN, FINISH, RESOLVE, RELEASE = range(7)
 BOOTSTRAP, PROVIDE, ACCEPT, DISEMBARGO = 8, 10, 11, 13
 
 # Call: 3-5 data, 6-8 target, params, thirdParty; 9, 10 MessageTarget; 11, 12 Payload; 13… content
-TO_CALL: Final = struct(2, 3, 3, 3)
-CALL_HEAD: Final = words(ROOT, CALL, TO_CALL)
+POINTER_TO_CALL: Final = struct(2, 3, 3, 3)
+CALL_HEAD: Final = words(ROOT, CALL, POINTER_TO_CALL)
 CALL_TARGET: Final = struct(6, 9, 1, 1)
 CALL_IMPORT: Final = Struct("<4xI24sIHHQQ24sI12xQQ")
-TO_IMPORT: Final = words(CALL_TARGET, struct(7, 11, 0, 2), 0)
+POINTER_TO_IMPORT: Final = words(CALL_TARGET, struct(7, 11, 0, 2), 0)
 # Call of a promised answer: 11, 12 PromisedAnswer; 13 the list's tag, 14… its steps; then Payload and content
 CALL_ANSWER: Final = Struct("<4xI24sIHHQQQQ24sI4xQ")
-TO_ANSWER: Final = struct(10, 11, 1, 1)
-TARGET_ANSWER: Final = words(0, 1 << 32, TO_ANSWER)
+POINTER_TO_ANSWER: Final = struct(10, 11, 1, 1)
+TARGET_ANSWER: Final = words(0, 1 << 32, POINTER_TO_ANSWER)
 # … with a path of one step, the usual case
 CALL_FIELD: Final = Struct("<4xI24sIHHQQ40sI4x16sQQQ")
-TO_FIELD: Final = words(CALL_TARGET, struct(7, 15, 0, 2), 0, 1 << 32, TO_ANSWER)
-ONE_STEP: Final = words(composite(12, 13, 1), 1 << 2 | 1 << 32)
+POINTER_TO_FIELD: Final = words(CALL_TARGET, struct(7, 15, 0, 2), 0, 1 << 32, POINTER_TO_ANSWER)
+SINGLE_FIELD_TRANSFORM: Final = words(composite(12, 13, 1), 1 << 2 | 1 << 32)
 # Return: 3, 4 data, 5 its pointer; 6, 7 Payload; 8… content
-TO_RETURN: Final = struct(2, 3, 2, 1)
-RETURN_HEAD: Final = words(ROOT, RETURN, TO_RETURN)
+POINTER_TO_RETURN: Final = struct(2, 3, 2, 1)
+RETURN_HEAD: Final = words(ROOT, RETURN, POINTER_TO_RETURN)
 RETURN_PAYLOAD: Final = struct(5, 6, 0, 2)
 RESULTS: Final = Struct("<4xI24sIHHQQQQ")
 RETURN_OTHER: Final = Struct("<4xI24sIHHQQ")
@@ -68,16 +68,16 @@ ONE_CAPABILITY_TAG: Final = words(1 << 2 | 1 << 32 | 1 << 48)
 # Not in the standard: the last padding bit beside a CapDescriptor's kind, which other readers ignore
 TRANSFERABLE_FLAG: Final = 0x8000
 # Provide, Accept, Disembargo of an Accept: 3 data, 4 and 5 pointers; 6… what they point to
-TO_HANDOFF: Final = struct(2, 3, 1, 2)
+POINTER_TO_HANDOFF: Final = struct(2, 3, 1, 2)
 HANDOFF_HEAD: Final = Struct("<4xIQQQQQQ")
 DISEMBARGO_ACCEPT: Final = 2
 # Finish, Release: 3 data
 FINISH_HEAD: Final = words(ROOT, FINISH, struct(2, 3, 1, 0))
 RELEASE_HEAD: Final = words(ROOT, RELEASE, struct(2, 3, 1, 0))
-SHORT: Final = Struct("<4xI24sII")
-TO_BOOTSTRAP: Final = struct(2, 3, 1, 1)
-BOOTSTRAP_ALL: Final = Struct("<IIQQQQQ")
-TO_RESOLVE: Final = struct(2, 3, 1, 1)
+SHORT_MESSAGE_FORMAT: Final = Struct("<4xI24sII")
+POINTER_TO_BOOTSTRAP: Final = struct(2, 3, 1, 1)
+BOOTSTRAP_MESSAGE_FORMAT: Final = Struct("<IIQQQQQ")
+POINTER_TO_RESOLVE: Final = struct(2, 3, 1, 1)
 RESOLVE_HEAD: Final = Struct("<IIQQQIHHQ")
 DISEMBARGO_HEAD: Final = Struct("<IIQQQIHHQ")
 ABORT_HEAD: Final = Struct("<IIQQQ")

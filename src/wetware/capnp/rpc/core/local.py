@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.capnp.hooks import Content, Hook
-    from wetware.capnp.rpc.core.agenda import Agenda
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Answer, Path
     from wetware.capnp.rpc.streaming_order import StreamingOrder
 
@@ -34,7 +34,7 @@ __all__ = ["Host", "LocalCall", "LocalCap", "TailCaller"]
 class Host(Protocol):
     """Runs the handlers of the vat's objects."""
 
-    agenda: Agenda
+    agenda: CallbackQueue
 
     def start(self, call: LocalCall) -> None:
         """Run the handler of `call`, which settles it."""
@@ -99,7 +99,7 @@ class LocalCall(QueuedAnswer):
     __slots__ = ("cap", "interface_id", "method_id", "origin", "params", "stop")
 
     def __init__(
-        self, agenda: Agenda, cap: LocalCap, interface_id: int, method_id: int, params: Content
+        self, agenda: CallbackQueue, cap: LocalCap, interface_id: int, method_id: int, params: Content
     ) -> None:
         # the base initializers, inlined for speed
         self.content = self.failure = self._listeners = self._followers = self._inner = self._pipes = None

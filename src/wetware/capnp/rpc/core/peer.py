@@ -2,13 +2,13 @@
 
 Invariants:
 
-1. `feed` takes chunks of any size and handles a limited number of messages; the rest are queued until `work`
-   is called (`held` counts their bytes). The driver keeps reading while few are queued, because two peers
-   that both stop reading while they write would deadlock.
+1. `feed` takes chunks of any size and handles a limited number of messages; the rest are queued until
+   `process_queued` is called (`held` counts their bytes). The driver keeps reading while few are queued,
+   because two peers that both stop reading while they write would deadlock.
 2. A peer that violates the protocol is sent an `Abort`; `feed` does not raise.
 3. `take` returns the bytes to send. The driver calls it once per turn, so that many messages become one
    write. It also drops the exports that `Finish` messages have released; for low latency, a driver can send
-   the encoder's bytes first and call `tidy` afterwards.
+   the encoder's bytes first and call `release_finished_exports` afterwards.
 4. The agenda runs after each batch, so that the responses go out in the same write.
 """
 
@@ -31,9 +31,9 @@ from wetware.errors import RemoteError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from wetware.capnp.rpc.core.agenda import Agenda
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Cap
-    from wetware.capnp.rpc.core.encode import Piece
+    from wetware.capnp.rpc.core.encode import Chunk
 
 __all__ = ["Peer"]
 
@@ -74,7 +74,7 @@ class Peer:
 
     def __init__(
         self,
-        agenda: Agenda,
+        agenda: CallbackQueue,
         bootstrap: Callable[[], Cap | None] | None = None,
         *,
         limits: Limits | None = None,
@@ -100,14 +100,14 @@ class Peer:
         self.held = 0
         self.on_message: Callable[[RpcMessage], None] | None = None
 
-    def room(self) -> memoryview | None:
+    def receive_buffer(self) -> memoryview | None:
         """Return the buffer for the rest of a large message, or None if bytes should go to `feed`."""
         return None if self.connection.error is not None else self._framer.room()
 
-    def filled(self, count: int, limit: int = 1 << 30) -> bool:
-        """Record that `count` bytes were written to the `room` buffer.
+    def buffer_updated(self, count: int, limit: int = 1 << 30) -> bool:
+        """Record that `count` bytes were written to the `receive_buffer` buffer.
 
-        Return whether messages are queued for `work`.
+        Return whether messages are queued for `process_queued`.
         """
         if self.connection.error is not None:
             return False
@@ -121,18 +121,18 @@ class Peer:
         for message in messages:
             self._waiting.append(message)
             self.held += message.size
-        return self.work(limit)
+        return self.process_queued(limit)
 
     def feed(self, data: bytes, limit: int = 1 << 30) -> bool:
-        """Process received bytes. Return whether messages are still queued for `work`."""
+        """Process received bytes. Return whether messages are still queued for `process_queued`."""
         if self.connection.error is not None:
             return False
         try:
             messages = self._framer.feed(data)
         except (DecodeError, MessageLimitError) as error:
-            self.work(1 << 30)  # handle the complete messages that came before the error
+            self.process_queued(1 << 30)  # handle the complete messages that came before the error
             self._abort_malformed(error)
-            return self.work(limit)
+            return self.process_queued(limit)
         return self._handle_or_queue(messages, limit)
 
     def _abort_malformed(self, error: DecodeError | MessageLimitError) -> None:
@@ -142,7 +142,7 @@ class Peer:
             connection.exceeded = error.with_traceback(None)
         connection.abort(ProtocolError(str(error)))
 
-    def work(self, limit: int = 1 << 30) -> bool:
+    def process_queued(self, limit: int = 1 << 30) -> bool:
         """Handle at most `limit` queued messages; return whether some are left."""
         waiting = self._waiting
         messages = [waiting.popleft() for _ in range(min(limit, len(waiting)))]
@@ -154,7 +154,7 @@ class Peer:
         """Handle messages in order. After each message, run the callbacks that it queued."""
         connection = self.connection
         if connection.answers.finished:
-            self.tidy()
+            self.release_finished_exports()
         agenda = self.agenda
         due = agenda.due
         handle = self._decoder.handle
@@ -191,11 +191,11 @@ class Peer:
             agenda.wake()
 
     @property
-    def partial(self) -> int:
+    def partial_message_bytes(self) -> int:
         """The number of bytes received of an incomplete message."""
         return self._framer.pending
 
-    def tidy(self) -> None:
+    def release_finished_exports(self) -> None:
         """Drop the exports that `Finish` messages have released."""
         answers = self.connection.answers
         if answers.finished:
@@ -208,9 +208,9 @@ class Peer:
             if agenda.due and agenda.run():
                 agenda.wake()
 
-    def take(self) -> list[Piece]:
+    def take(self) -> list[Chunk]:
         """Remove and return the chunks to send."""
-        self.tidy()
+        self.release_finished_exports()
         return self.encoder.take()
 
     def take_bytes(self) -> bytes:

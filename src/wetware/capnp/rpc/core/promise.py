@@ -3,7 +3,7 @@
 Invariants:
 
 1. Calls are delivered in the order of sending: first the queued ones, then those sent after the resolution.
-2. The queue is flushed from the task queue (`Agenda`), never inside `resolve`.
+2. The queue is flushed from the task queue (`CallbackQueue`), never inside `resolve`.
 3. A queued call can be cancelled. That cancels the answer that the promise belongs to, if nothing else
    depends on it.
 4. A promise that would resolve to itself breaks.
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.capnp.hooks import Content
-    from wetware.capnp.rpc.core.agenda import Agenda
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
 
 __all__ = ["ForwardAnswer", "PromiseBase", "PromiseCap", "QueuedAnswer"]
 
@@ -30,7 +30,7 @@ class PromiseBase(Cap):
 
     __slots__ = ("_agenda", "_watchers", "target")
 
-    def __init__(self, agenda: Agenda) -> None:
+    def __init__(self, agenda: CallbackQueue) -> None:
         self._agenda = agenda
         self.target: Cap | None = None
         self._watchers: dict[int, tuple[Callable[[Any], object], Any]] | None = None
@@ -61,7 +61,7 @@ class PromiseBase(Cap):
         if self._watchers is not None:
             self._watchers.pop(id(what), None)
 
-    def _become(self, target: Cap) -> None:
+    def _resolve_to(self, target: Cap) -> None:
         """Resolve to `target` and notify the watchers."""
         end = target.resolved()
         self.target = BrokenCap(FailedError("the promise resolved to itself")) if end is self else end
@@ -82,7 +82,7 @@ class PromiseCap(PromiseBase):
 
     __slots__ = ("_queue", "held", "owner", "resolving")
 
-    def __init__(self, agenda: Agenda, owner: QueuedAnswer | None = None) -> None:
+    def __init__(self, agenda: CallbackQueue, owner: QueuedAnswer | None = None) -> None:
         super().__init__(agenda)
         self._queue: list[tuple[int, int, Content, int, ForwardAnswer]] = []
         self.resolving = False
@@ -106,7 +106,7 @@ class PromiseCap(PromiseBase):
         if self._queue:
             self._agenda.post(self._flush, target)
         else:
-            self._become(target)
+            self._resolve_to(target)
 
     @property
     def waiting(self) -> int:
@@ -117,10 +117,10 @@ class PromiseCap(PromiseBase):
         """Remove a cancelled call from the queue."""
         self._queue = [item for item in self._queue if item[4] is not answer]
         if self.owner is not None and not self._queue:
-            self._agenda.post(QueuedAnswer.reconsider, self.owner)
+            self._agenda.post(QueuedAnswer.cancel_if_unused, self.owner)
 
     def _flush(self, target: Cap) -> None:
-        self._become(target)
+        self._resolve_to(target)
         target = self.resolved()
         queue, self._queue = self._queue, []
         for interface_id, method_id, content, hints, answer in queue:
@@ -136,14 +136,14 @@ class QueuedAnswer(Answer):
 
     __slots__ = ("_agenda", "unwanted")
 
-    def __init__(self, agenda: Agenda) -> None:
+    def __init__(self, agenda: CallbackQueue) -> None:
         super().__init__()
         self._agenda = agenda
         self.unwanted = False
 
     def link(self, inner: Answer) -> None:
         """Settle with the outcome of `inner`, and redirect pipelined promises to `inner` immediately."""
-        if inner.leads_to(self):
+        if inner.depends_on(self):
             self.settle(None, cycle_error())
             return
         self._inner = inner
@@ -151,7 +151,7 @@ class QueuedAnswer(Answer):
             for path, pipe in self._pipes.items():
                 pipe.resolve(inner.pipeline(path) if pipe.held else inner.pipe(path))
         if self.unwanted:
-            self._agenda.post(QueuedAnswer.reconsider, self)
+            self._agenda.post(QueuedAnswer.cancel_if_unused, self)
         self.follow(inner)
 
     def pipeline(self, path: Path) -> Cap:
@@ -172,7 +172,7 @@ class QueuedAnswer(Answer):
         self._pipes[path] = pipe
         return pipe
 
-    def reconsider(self) -> None:
+    def cancel_if_unused(self) -> None:
         """Carry out a deferred cancellation if nothing depends on the call any more."""
         if self.unwanted:
             self.cancel()
@@ -203,7 +203,7 @@ class ForwardAnswer(QueuedAnswer):
 
     __slots__ = ("_promise",)
 
-    def __init__(self, agenda: Agenda, promise: PromiseCap) -> None:
+    def __init__(self, agenda: CallbackQueue, promise: PromiseCap) -> None:
         super().__init__(agenda)
         self._promise: PromiseCap | None = promise
 
@@ -211,7 +211,7 @@ class ForwardAnswer(QueuedAnswer):
         self._promise = None
         super().link(inner)
 
-    def _waits_for(self) -> Answer | None:
+    def _dependency(self) -> Answer | None:
         return self._inner if self._promise is None else self._promise.owner
 
     def _abandon(self) -> Answer | None:

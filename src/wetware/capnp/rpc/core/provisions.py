@@ -25,11 +25,17 @@ from wetware.capnp.rpc.core.promise import QueuedAnswer
 from wetware.capnp.rpc.exceptions import FailedError
 
 if TYPE_CHECKING:
-    from wetware.capnp.rpc.core.agenda import Agenda
+    from wetware.capnp.rpc.core.agenda import CallbackQueue
     from wetware.capnp.rpc.core.capability import Answer, Cap
     from wetware.capnp.rpc.core.network import Network, Timer
 
-__all__ = ["MAX_OPEN_PROVISIONS", "PROVISION_TIMEOUT_SECONDS", "ProvisionKey", "Provisions", "refused"]
+__all__ = [
+    "MAX_OPEN_PROVISIONS",
+    "PROVISION_TIMEOUT_SECONDS",
+    "ProvisionKey",
+    "Provisions",
+    "accept_refused_error",
+]
 
 MAX_OPEN_PROVISIONS: Final = 1024
 """The number of provisions of one giver that can wait to be accepted."""
@@ -48,7 +54,7 @@ class ProvisionKey(NamedTuple):
     token: bytes
 
 
-def refused() -> FailedError:
+def accept_refused_error() -> FailedError:
     """Return the error of a failed `Accept`. It is the same for every cause, so it reveals nothing."""
     return FailedError("the capability is not available for handoff; call it through the vine")
 
@@ -105,7 +111,7 @@ class Provisions:
         self._by_giver[key.giver] += 1
         self._complete(key)
 
-    def accept(self, key: ProvisionKey, embargo: bytes, agenda: Agenda) -> Answer:
+    def accept(self, key: ProvisionKey, embargo: bytes, agenda: CallbackQueue) -> Answer:
         """Return the answer to an `Accept`, whose results are the provided capability."""
         known = self._open.get(key)
         if (
@@ -113,7 +119,7 @@ class Provisions:
             or (known is not None and known.answer is not None)
             or self._by_recipient[key.recipient] >= MAX_WAITING_ACCEPTS
         ):
-            return failed_answer(refused())
+            return failed_answer(accept_refused_error())
         entry = self._entry(key)
         answer = entry.answer = QueuedAnswer(agenda)
         entry.embargo = embargo
@@ -142,7 +148,7 @@ class Provisions:
             _decrement(self._by_giver, key.giver)
         if entry.answer is not None:
             _decrement(self._by_recipient, key.recipient)
-            entry.answer.settle(None, refused())
+            entry.answer.settle(None, accept_refused_error())
 
     def _entry(self, key: ProvisionKey) -> _Provision:
         entry = self._open.get(key)

@@ -92,7 +92,7 @@ class Question(Answer):
         self.settle(None, CallCancelledError("the results were redirected by a tail call"))
         self._pipes = pipes
 
-    def when_unheld(self, callback: Callable[[object], None]) -> bool:
+    def on_promise_collected(self, callback: Callable[[object], None]) -> bool:
         """Register `callback` to run, in any thread, when a pipelined promise is garbage collected.
 
         Return False if no promise is referenced any more.
@@ -176,9 +176,9 @@ class Question(Answer):
                     content.caps[index] = end
         self.content = content
 
-    def take_from(self, inner: Answer) -> None:
+    def adopt_outcome(self, inner: Answer) -> None:
         """Take the outcome of a call that the peer made to this side."""
-        if inner.leads_to(self):
+        if inner.depends_on(self):
             self.settle(None, cycle_error())
             return
         self._inner = inner
@@ -186,12 +186,12 @@ class Question(Answer):
             self._resolve(cap, inner.pipeline(cap.path))
         self.follow(inner)
 
-    def arrived(self, content: Content, descriptors: Sequence[Descriptor]) -> None:
+    def set_results(self, content: Content, descriptors: Sequence[Descriptor]) -> None:
         """Settle with results."""
         self._descriptors = descriptors
         self.settle(content, None)
 
     @property
-    def unneeded(self) -> bool:
+    def is_unreferenced(self) -> bool:
         """Whether nothing waits for the results."""
         return not (self.returned or self.finished or self.tail or self._listeners or self._followers)

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from wetware.capnp.rpc.core.capability import Answer, failed_answer
 from wetware.capnp.rpc.core.question import Question
-from wetware.capnp.rpc.core.tables import Ids
+from wetware.capnp.rpc.core.tables import IdAllocator
 from wetware.capnp.rpc.core.wire import (
     CALLER,
     CANCELED,
@@ -55,10 +55,10 @@ class Questions:
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
-        self._ids = Ids()
+        self._ids = IdAllocator()
         self.entries: dict[int, Question] = {}
 
-    def ask(
+    def send_call(
         self,
         target: Target,
         interface_id: int,
@@ -74,11 +74,11 @@ class Questions:
         wire = connection.wire
         limits = connection.limits
         if content.caps or wire.queued > limits.send_bytes or len(self.entries) >= limits.questions:
-            refusal = self._refusal(content)
+            refusal = self._limit_error(content)
             if refusal is not None:
                 return failed_answer(refusal)
         descriptors: Sequence[Descriptor] = ()
-        number = self._ids.take()
+        number = self._ids.allocate()
         try:
             content = wire.prepare(content)
             caps = content.caps
@@ -87,13 +87,13 @@ class Questions:
             question = Question(connection, number, descriptors)
             wire.call(number, target, interface_id, method_id, content, descriptors, hints, send_to)
         except WetwareError as error:
-            self._ids.give_back(number)
-            connection.exports.take_back(descriptors)
+            self._ids.free(number)
+            connection.exports.release_descriptors(descriptors)
             return failed_answer(error)
         self.entries[number] = question
         return question
 
-    def ask_bootstrap(self) -> Answer:
+    def send_bootstrap(self) -> Answer:
         """Send a `Bootstrap`."""
         connection = self._connection
         if connection.error is not None:
@@ -104,11 +104,11 @@ class Questions:
 
     def add(self) -> Question:
         """Add a question without params. The caller sends its message."""
-        number = self._ids.take()
+        number = self._ids.allocate()
         question = self.entries[number] = Question(self._connection, number, ())
         return question
 
-    def _refusal(self, content: Content) -> OverloadedError | None:
+    def _limit_error(self, content: Content) -> OverloadedError | None:
         limits = self._connection.limits
         if len(self.entries) >= limits.questions:
             return OverloadedError(
@@ -148,7 +148,7 @@ class Questions:
     def end_tail(self, question: Question) -> None:
         """Finish a tail call after its caller has finished, as soon as no pipelined promise is referenced."""
         question.settle_tail()
-        if not question.when_unheld(lambda _: self._connection.agenda.post(self.end_tail, question)):
+        if not question.on_promise_collected(lambda _: self._connection.agenda.post(self.end_tail, question)):
             self.finish(question)
 
     def on_results(
@@ -179,18 +179,18 @@ class Questions:
                 )
                 return
             content.caps = connection.imports.receive_all(descriptors)
-        question.arrived(content, descriptors)
+        question.set_results(content, descriptors)
         if not no_finish:
             connection.wire.finish(number, release_results=False)
         self._end(question)
 
-    def drop_unheld(self, number: int, *, release_params: bool) -> bool:
+    def drop_unreferenced(self, number: int, *, release_params: bool) -> bool:
         """Remove an unreferenced question when its `Return` arrives; return whether it was removed.
 
         Such a call served only for pipelining, so its result capabilities are not imported.
         """
         question = self.entries.get(number)
-        if question is None or not question.unneeded:
+        if question is None or not question.is_unreferenced:
             return False
         exports = question.exports
         # if the weak reference survives removal from the table, other code holds the question
@@ -202,8 +202,8 @@ class Questions:
             return False
         connection = self._connection
         if exports and release_params:
-            connection.exports.take_back(exports)
-        self._ids.give_back(number)
+            connection.exports.release_descriptors(exports)
+        self._ids.free(number)
         connection.wire.finish(number, release_results=True)
         return True
 
@@ -225,7 +225,7 @@ class Questions:
             return
         if kind == TAKE_FROM_OTHER:
             if not question.finished:
-                question.take_from(self._connection.answers.take(other))
+                question.adopt_outcome(self._connection.answers.take(other))
         elif kind == CANCELED:
             question.settle(None, CallCancelledError("the callee cancelled the call"))
         else:
@@ -238,7 +238,7 @@ class Questions:
         if question is None or question.returned:
             return
         question.returned = True
-        self._connection.exports.take_back(question.exports)
+        self._connection.exports.release_descriptors(question.exports)
         question.finished = True
         question.settle(None, UnimplementedError("the peer does not implement this message"))
         self._end(question)
@@ -258,7 +258,7 @@ class Questions:
         question.returned = True
         if question.exports:
             if release_params:
-                self._connection.exports.take_back(question.exports)
+                self._connection.exports.release_descriptors(question.exports)
             question.exports = ()
         return question
 
@@ -273,4 +273,4 @@ class Questions:
     def _end(self, question: Question) -> None:
         if self.entries.get(question.id) is question:
             del self.entries[question.id]
-            self._ids.give_back(question.id)
+            self._ids.free(question.id)

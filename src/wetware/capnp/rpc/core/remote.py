@@ -58,7 +58,7 @@ class ImportCap(Cap):
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
         if self.target is not None:
             return self.resolved().send(interface_id, method_id, content, hints)
-        return self._home.questions.ask((self.entry.id, None), interface_id, method_id, content, hints)
+        return self._home.questions.send_call((self.entry.id, None), interface_id, method_id, content, hints)
 
     def address(self) -> Target:
         """Return the message target for calls."""
@@ -91,7 +91,7 @@ class RemotePromise(PromiseBase):
         if hook is not self:
             return hook.send(interface_id, method_id, content, hints)
         self.mark_used()
-        return self._home.questions.ask(self.address(), interface_id, method_id, content, hints)
+        return self._home.questions.send_call(self.address(), interface_id, method_id, content, hints)
 
     def mark_used(self) -> None:
         """Record that calls were sent through this promise."""
@@ -114,7 +114,7 @@ class RemotePromise(PromiseBase):
                 end = target.resolved()
                 if isinstance(end, RemotePromise) and end.connection is self.connection:
                     end.mark_used()
-        self._become(target)
+        self._resolve_to(target)
 
 
 class ImportPromise(RemotePromise):
@@ -159,7 +159,9 @@ class PipelinedCap(RemotePromise):
         if not self.used:
             self.used = True
             question.mark_used(self.path)
-        return self._home.questions.ask((question.id, self.path), interface_id, method_id, content, hints)
+        return self._home.questions.send_call(
+            (question.id, self.path), interface_id, method_id, content, hints
+        )
 
     def address(self) -> Target:
         question = self.question
@@ -185,6 +187,6 @@ class PipelinedCap(RemotePromise):
         self.question = None
 
 
-def embargoed(target: Cap) -> bool:
+def is_embargoed(target: Cap) -> bool:
     """Return whether `target` is embargoed."""
     return isinstance(target, PromiseCap) and target.is_promise

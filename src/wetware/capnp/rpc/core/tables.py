@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-__all__ = ["Ids"]
+__all__ = ["IdAllocator"]
 
 
-class Ids:
+class IdAllocator:
     """An allocator of ids that reuses freed ones."""
 
     __slots__ = ("_free", "_next")
@@ -14,7 +14,7 @@ class Ids:
         self._free: list[int] = []
         self._next = 0
 
-    def take(self) -> int:
+    def allocate(self) -> int:
         """Allocate an id."""
         if self._free:
             return self._free.pop()
@@ -22,6 +22,6 @@ class Ids:
         self._next = number + 1
         return number
 
-    def give_back(self, number: int) -> None:
+    def free(self, number: int) -> None:
         """Free an id."""
         self._free.append(number)

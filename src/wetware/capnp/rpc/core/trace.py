@@ -122,7 +122,7 @@ class _Formatter:
         if no_finish:
             self.line += ", no finish needed"
 
-    def drop_unheld(self, _number: int, *, release_params: bool) -> bool:  # noqa: ARG002 - the tables' signature
+    def drop_unreferenced(self, _number: int, *, release_params: bool) -> bool:  # noqa: ARG002 - the tables' signature
         return False
 
     def on_results(

@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. Only one run of `applying` is active at a time. It runs concurrently with writes to the log.
+1. Only one run of `apply_pending` is active at a time. It runs concurrently with writes to the log.
 2. A snapshot from the leader supersedes pending entries. From the moment that the core hands it out, entries
    up to its index are skipped, including membership changes.
 3. A state machine error for an entry fails only that entry's proposer (`replica`). If the state machine
@@ -35,11 +35,11 @@ if TYPE_CHECKING:
     from wetware.raft.node.machine import StateMachine
     from wetware.raft.node.options import Options
 
-__all__ = ["Applying"]
+__all__ = ["ApplyMixin"]
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Applying:
+class ApplyMixin:
     """The base class of `Member`, which supplies the declared attributes and the abstract methods.
 
     Args:
@@ -94,26 +94,26 @@ class Applying:
 
     @property
     def has_applies(self) -> bool:
-        """Whether the state machine has pending work for `applying` to run."""
+        """Whether the state machine has pending work for `apply_pending` to run."""
         return bool(self._applies)
 
-    def applying(self) -> Generator[Awaitable[Any], Any, None]:
+    def apply_pending(self) -> Generator[Awaitable[Any], Any, None]:
         """Run the state machine's pending work, yielding awaitables for the caller to await."""
         while self._applies:
             job = self._applies.popleft()
             if isinstance(job, RestoreSnapshot):
                 yield from self.replica.restore(job.snapshot.data)
                 self.applied = job.snapshot.index
-                self._now_members(job.snapshot.conf_state)
+                self._on_membership_applied(job.snapshot.conf_state)
                 self.proposals.leader_changed()
             elif isinstance(job, TakeSnapshot):
                 try:
                     pieces = yield from self.replica.snapshot()
                 except (Exception, SystemExit) as error:  # noqa: BLE001 - user code; the log is just compacted later
                     self._report("the state machine could not be saved", error)
-                    self.log.take_failed()
+                    self.log.on_snapshot_failed()
                 else:
-                    self.log.taken(self.applied, self.conf_state, pieces)
+                    self.log.start_snapshot(self.applied, self.conf_state, pieces)
             else:
                 yield from self._apply(job.entries)
                 self._deliver(job.responses)
@@ -136,16 +136,16 @@ class Applying:
                 self._outcomes += self.proposals.applied(answer)
             else:
                 self.applied = entry.index
-            self.log.grown(len(entry.data) + ENTRY_OVERHEAD)
+            self.log.record_applied_bytes(len(entry.data) + ENTRY_OVERHEAD)
 
     def _apply_conf_change(self, entry: Entry) -> None:
         self.applied = entry.index
-        self._now_members(self.core.apply_conf_change(ConfChange.decode(entry.data)))
+        self._on_membership_applied(self.core.apply_conf_change(ConfChange.decode(entry.data)))
 
-    def _now_members(self, state: ConfState) -> None:
+    def _on_membership_applied(self, state: ConfState) -> None:
         was = is_member(self.conf_state, self.id)
         self.conf_state = state
-        self.changes.now_members(state)
+        self.changes.on_membership_applied(state)
         if is_member(state, self.id):
             self.removed = False
         elif was:

@@ -29,7 +29,7 @@ from zlib import crc32
 
 from wetware.raft.core import Entry, EntryType, Message, MessageType, Snapshot, is_local_target
 from wetware.raft.core.errors import ProtocolError
-from wetware.raft.core.messages import FORWARDED, LOCAL_TYPES
+from wetware.raft.core.messages import FORWARDED_TYPES, LOCAL_TYPES
 from wetware.raft.log.snapshots import decode_conf_state, encode_conf_state
 
 if TYPE_CHECKING:
@@ -156,9 +156,9 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
                 )
                 at += size
             message_kind = _TYPES[kind]
-            if sender == self_id == to and message_kind in FORWARDED:
+            if sender == self_id == to and message_kind in FORWARDED_TYPES:
                 continue  # invariant 4
-            _check_addresses(self_id, to, sender, None if message_kind in FORWARDED else peer)
+            _check_addresses(self_id, to, sender, None if message_kind in FORWARDED_TYPES else peer)
             messages.append(
                 Message(
                     message_kind,

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from wetware.raft.core import NOBODY, Role
+from wetware.raft.core import NO_NODE, Role
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -43,7 +43,7 @@ class EarlyElection:
         self._core = core
         self._randbelow = randbelow
         self._ticks = 0  # until the campaign; zero: there will be none
-        self._lost = NOBODY  # the leader whose connection was most recently lost
+        self._lost = NO_NODE  # the leader whose connection was most recently lost
 
     def leader_lost(self, leader: int) -> None:
         """Campaign soon if the unreachable peer is the leader.
@@ -54,7 +54,7 @@ class EarlyElection:
         if core.lead == leader and core.role is Role.FOLLOWER and core.id in core.conf_state.voters:
             self._lost = leader
             core.forget_leader()
-            if core.lead == NOBODY:
+            if core.lead == NO_NODE:
                 self._ticks = 1 + self._randbelow(MAX_DELAY_TICKS)
 
     def tick(self) -> None:
@@ -64,10 +64,10 @@ class EarlyElection:
             if not self._ticks:
                 self._campaign()
 
-    def pre_vote_asked(self, message: Message) -> None:
+    def on_pre_vote_request(self, message: Message) -> None:
         """React to a pre-vote request that the core has answered (invariants 2 and 3)."""
         core = self._core
-        if core.role is Role.LEADER or core.hears_leader:
+        if core.role is Role.LEADER or core.has_recent_leader_contact:
             return
         voters = core.conf_state.voters
         if core.id not in voters or message.from_ not in voters:
@@ -75,12 +75,12 @@ class EarlyElection:
         if core.is_up_to_date(message.index, message.log_term):
             if self._ticks:
                 self._ticks = MAX_DELAY_TICKS
-        elif self._follows(message.from_, voters):
+        elif self._is_next_after(message.from_, voters):
             self._campaign()
         else:
             self._ticks = 1
 
-    def _follows(self, candidate: int, voters: Collection[int]) -> bool:
+    def _is_next_after(self, candidate: int, voters: Collection[int]) -> bool:
         """Return whether this member follows the candidate in id order, skipping the lost leader."""
         gone = self._core.lead or self._lost
         others = sorted(one for one in voters if one not in {candidate, gone})
@@ -89,5 +89,5 @@ class EarlyElection:
     def _campaign(self) -> None:
         self._ticks = 0
         core = self._core
-        if core.role is Role.FOLLOWER and not core.hears_leader:
+        if core.role is Role.FOLLOWER and not core.has_recent_leader_contact:
             core.campaign()

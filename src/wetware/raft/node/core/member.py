@@ -21,8 +21,8 @@ from wetware.errors import WetwareError
 from wetware.raft.core import (
     APPEND_THREAD,
     APPLY_THREAD,
-    FORWARDED,
-    NOBODY,
+    FORWARDED_TYPES,
+    NO_NODE,
     Message,
     MessageType,
     RawNode,
@@ -36,7 +36,7 @@ from wetware.raft.core.errors import (
     ProtocolError,
     SnapshotUnavailableError,
 )
-from wetware.raft.node.core.applying import Applying
+from wetware.raft.node.core.applying import ApplyMixin
 from wetware.raft.node.core.codec import encode_item
 from wetware.raft.node.core.commit_notifications import CommitNotifications
 from wetware.raft.node.core.early_election import EarlyElection
@@ -75,7 +75,7 @@ class _CoreStorage:
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class Member(Applying):
+class Member(ApplyMixin):
     """One Raft member.
 
     Args:
@@ -111,7 +111,7 @@ class Member(Applying):
         super().__init__(snapshot, machine, options, report)
         self.log = LogWrites(store, options, report)
         self.core = RawNode(
-            options.config(node_id, snapshot.index), _CoreStorage(store, self._give_snapshot), randbelow
+            options.config(node_id, snapshot.index), _CoreStorage(store, self._provide_snapshot), randbelow
         )
         self.proposals = Proposals(
             randbytes,
@@ -135,7 +135,7 @@ class Member(Applying):
 
     # --- status
 
-    def leads(self) -> bool:
+    def is_leader(self) -> bool:
         """Return whether this member is the leader."""
         return self.core.role is Role.LEADER
 
@@ -162,7 +162,7 @@ class Member(Applying):
         """Return the active voter with the longest log, to transfer leadership to, or 0 if there is none."""
         progress = self.core.status().progress
         others = [one for one in self.conf_state.voters if one != self.id and one in progress]
-        return max(others, key=lambda one: (progress[one].active, progress[one].match), default=NOBODY)
+        return max(others, key=lambda one: (progress[one].active, progress[one].match), default=NO_NODE)
 
     # --- requests
 
@@ -207,11 +207,11 @@ class Member(Applying):
             RemovedError: this node is no longer a member.
         """
         self._check_member()
-        self.reads.ask(token, deadline)
+        self.reads.enqueue(token, deadline)
 
     def change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
-        """Request a membership change on the leader. See `MembershipChanges.want`."""
-        self.changes.want(token, node_id, goal, deadline)
+        """Request a membership change on the leader. See `MembershipChanges.request_change`."""
+        self.changes.request_change(token, node_id, goal, deadline)
 
     def _finished(self, token: Any, result: Any) -> None:
         self._outcomes.append((token, result))
@@ -232,10 +232,10 @@ class Member(Applying):
         for _ in range(ticks):
             self.core.tick()
             self._early_election.tick()
-            self.changes.clock(self.conf_state)
+            self.changes.tick_dead_members(self.conf_state)
             self.log.tick()
         self.commit_notifications.tick()
-        self._outcomes += self.proposals.tick(now, leads=self.leads())
+        self._outcomes += self.proposals.tick(now, leads=self.is_leader())
         self._outcomes += self.reads.tick(now)
         self.changes.tick(now)
 
@@ -256,10 +256,10 @@ class Member(Applying):
             )
         wrong: ProtocolError | None = None
         for message in messages:
-            if message.type in FORWARDED:
+            if message.type in FORWARDED_TYPES:
                 self.commit_notifications.request_from(message.from_)
             else:
-                self.changes.heard(message.from_)
+                self.changes.record_contact(message.from_)
             try:
                 self.core.step(message)
             except (DroppedError, PeerNotFoundError):
@@ -268,7 +268,7 @@ class Member(Applying):
                 wrong = wrong or error
             else:
                 if message.type is MessageType.PRE_VOTE:
-                    self._early_election.pre_vote_asked(message)
+                    self._early_election.on_pre_vote_request(message)
         if wrong is not None:
             raise wrong
 
@@ -287,49 +287,49 @@ class Member(Applying):
         self._now = now
         core = self.core
         if self.outbound.lossy:
-            self._report_lossy()
-        if self.reads.unasked:
+            self._report_lost_messages()
+        if self.reads.has_unsent:
             self._request_read_index(now)
         self.changes.advance(self.applied)
         if self._thrifty is not None:
             self._thrifty.choose(now, self.conf_state, self.commit_notifications.requesters)
         while True:
-            if self.proposals.staged:
+            if self.proposals.has_staged:
                 self._propose(now)
             self.commit_notifications.send(now)
             if not core.has_ready():
                 break
             self.take_ready()
-        if self.log.wants_snapshot(self.conf_state):
+        if self.log.is_snapshot_due(self.conf_state):
             self._applies.append(TakeSnapshot())
-        if self.reads.confirmations:
+        if self.reads.has_confirmed:
             self._finish(self.reads.ready(self.applied))
 
     @property
-    def due(self) -> float | None:
+    def next_deadline(self) -> float | None:
         """The time at which `advance` must be called even without an event, or None."""
         notify, late = self.commit_notifications.due, None if self._thrifty is None else self._thrifty.due
         return notify if late is None or (notify is not None and notify < late) else late
 
-    def _report_lossy(self) -> None:
-        lossy = self.outbound.take_lossy()
-        if self.leads():
+    def _report_lost_messages(self) -> None:
+        lossy = self.outbound.take_peers_with_losses()
+        if self.is_leader():
             for peer in lossy.intersection(self.core.status().progress):
                 self.core.report_unreachable(peer)
 
     def _propose(self, now: float) -> None:
-        while self.proposals.staged and self.core.lead != NOBODY and not self.removed:
+        while self.proposals.has_staged and self.core.lead != NO_NODE and not self.removed:
             taken = self.proposals.take(self.options.max_batch_bytes, now)
             if not taken:
                 return
             try:
                 self.core.propose(*[data for _, data in taken])
             except DroppedError:
-                self.proposals.dropped(taken)
+                self.proposals.requeue_dropped(taken)
                 return
 
     def _request_read_index(self, now: float) -> None:
-        if self.core.lead == NOBODY:
+        if self.core.lead == NO_NODE:
             return
         context = self.reads.take(now)
         if context is not None:
@@ -371,7 +371,7 @@ class Member(Applying):
             return
         term, lead, role = self.leadership
         self.leadership = now
-        if core.lead != NOBODY and (term, lead) != (core.term, core.lead):
+        if core.lead != NO_NODE and (term, lead) != (core.term, core.lead):
             self.proposals.leader_changed()
             self.reads.leader_changed()
         if core.role is Role.LEADER and role is not Role.LEADER:
@@ -407,8 +407,8 @@ class Member(Applying):
         for response in responses:
             self._route(response)
 
-    def _give_snapshot(self) -> Snapshot:
-        snapshot = self.log.recent(self.conf_state)
+    def _provide_snapshot(self) -> Snapshot:
+        snapshot = self.log.recent_snapshot(self.conf_state)
         if snapshot is None:
             raise SnapshotUnavailableError("no snapshot is available yet: one is being created")
         return snapshot

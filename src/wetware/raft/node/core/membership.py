@@ -75,7 +75,7 @@ class MembershipQueue:
     def __len__(self) -> int:
         return len(self._requests)
 
-    def want(
+    def request_change(
         self, token: Any, node_id: int, goal: Goal, deadline: float, state: ConfState
     ) -> list[tuple[Any, WetwareError]]:
         """Request a change. Return the tokens of a conflicting request that it overrides, with errors."""
@@ -92,7 +92,7 @@ class MembershipQueue:
         self._requests[node_id] = _Request(goal, [(token, deadline)], newcomer)
         return overridden
 
-    def settled(self, state: ConfState) -> list[Any]:
+    def take_fulfilled(self, state: ConfState) -> list[Any]:
         """Remove and return the tokens of the requests that this membership fulfils."""
         done: list[Any] = []
         if state.voters_outgoing:
@@ -174,16 +174,16 @@ class UnacknowledgedChanges:
         self._new += tokens
 
     @property
-    def wants_entry(self) -> bool:
+    def needs_entry(self) -> bool:
         """Whether an entry must be proposed after a change."""
         return bool(self._new)
 
-    def entry_at(self, index: int) -> None:
+    def set_entry_index(self, index: int) -> None:
         """Record the index of the entry that was proposed after the new changes."""
         self._waiting.append((index, self._new))
         self._new = []
 
-    def known(self, applied: int) -> list[Any]:
+    def take_acknowledged(self, applied: int) -> list[Any]:
         """Remove and return the tokens of changes that a majority of the new members knows about."""
         known = [token for index, tokens in self._waiting if index <= applied for token in tokens]
         self._waiting = [one for one in self._waiting if one[0] > applied]
@@ -209,7 +209,7 @@ class DeadMembers:
         self._min_voters = min_voters
         self._silent: dict[int, int] = {}
 
-    def heard(self, node_id: int) -> None:
+    def record_contact(self, node_id: int) -> None:
         """Record a message from a member."""
         self._silent[node_id] = 0
 

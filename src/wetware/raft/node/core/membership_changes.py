@@ -63,28 +63,28 @@ class MembershipChanges:
     def __len__(self) -> int:
         return len(self._queue)
 
-    def _leads(self) -> bool:
+    def _is_leader(self) -> bool:
         return self._core.role is Role.LEADER
 
-    def want(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
+    def request_change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
         """Request a change at a leader; the outcome is None, an error or `LOST_LEADERSHIP`."""
-        if not self._leads():
+        if not self._is_leader():
             self._finish(token, LOST_LEADERSHIP)
             return
         state = self._core.conf_state
-        for overridden, reason in self._queue.want(token, node_id, goal, deadline, state):
+        for overridden, reason in self._queue.request_change(token, node_id, goal, deadline, state):
             self._finish(overridden, reason)
-        self._in_force.add(self._queue.settled(state))
+        self._in_force.add(self._queue.take_fulfilled(state))
 
-    def heard(self, node_id: int) -> None:
+    def record_contact(self, node_id: int) -> None:
         """Record a message from a member."""
-        self._dead.heard(node_id)
+        self._dead.record_contact(node_id)
 
-    def clock(self, state: ConfState) -> None:
+    def tick_dead_members(self, state: ConfState) -> None:
         """Advance by one core tick, and request the removal of dead members of `state`."""
-        if self._leads():
+        if self._is_leader():
             for silent in self._dead.tick(state, self._core.id):
-                self.want(None, silent, Goal.GONE, _FOREVER)
+                self.request_change(None, silent, Goal.GONE, _FOREVER)
 
     def tick(self, now: float) -> None:
         """Fail the requests whose deadline has passed."""
@@ -93,7 +93,7 @@ class MembershipChanges:
 
     def advance(self, applied: int) -> None:
         """Propose the next change, and acknowledge the requests whose changes are known to be in effect."""
-        if len(self._queue) and self._leads():
+        if len(self._queue) and self._is_leader():
             self._propose()
         if self._in_force:
             self._acknowledge(applied)
@@ -104,7 +104,7 @@ class MembershipChanges:
         change, failed = self._queue.next(core.conf_state, status.progress, status.last_index)
         for token, reason in failed:
             self._finish(token, reason)
-        if change is None or core.conf_change_misfit(change) is not None:
+        if change is None or core.conf_change_problem(change) is not None:
             return
         try:
             core.propose_conf_change(change)
@@ -112,23 +112,23 @@ class MembershipChanges:
             self._report("a membership change has to wait", error)
 
     def _acknowledge(self, applied: int) -> None:
-        if not self._leads():
+        if not self._is_leader():
             self._finish_all(self._in_force.take_all())
             return
-        self._finish_all(self._in_force.known(applied))
-        if self._in_force.wants_entry:
+        self._finish_all(self._in_force.take_acknowledged(applied))
+        if self._in_force.needs_entry:
             with contextlib.suppress(DroppedError):
                 proposed = self._core.propose(b"")
                 assert proposed is not None, "a leader knows where it puts an entry"
-                self._in_force.entry_at(proposed.index)
+                self._in_force.set_entry_index(proposed.index)
 
     def _finish_all(self, tokens: list[Any], result: WetwareError | object = None) -> None:
         for token in tokens:
             self._finish(token, result)
 
-    def now_members(self, state: ConfState) -> None:
+    def on_membership_applied(self, state: ConfState) -> None:
         """Record the membership that has taken effect here."""
-        self._in_force.add(self._queue.settled(state))
+        self._in_force.add(self._queue.take_fulfilled(state))
 
     def became_leader(self) -> None:
         """Record that this member has become the leader."""
@@ -136,7 +136,7 @@ class MembershipChanges:
 
     def stepped_down(self) -> None:
         """Finish all requests, because this member is no longer the leader."""
-        self._in_force.add(self._queue.settled(self._core.conf_state))
+        self._in_force.add(self._queue.take_fulfilled(self._core.conf_state))
         self._finish_all(self._in_force.take_all())
         self._finish_all(self._queue.lost_leadership(), LOST_LEADERSHIP)
 

@@ -108,9 +108,9 @@ class Outbound:
 
     Attributes:
         outboxes: the queue of each peer.
-        posted: an ordered set of the peers with new messages since the last `take_posted`.
+        posted: an ordered set of the peers with new messages since the last `take_peers_with_messages`.
         snapshots: the snapshots to send; see `take_snapshots`.
-        lossy: the peers to which messages were lost; see `take_lossy`.
+        lossy: the peers to which messages were lost; see `take_peers_with_losses`.
     """
 
     def __init__(self, options: Options) -> None:
@@ -138,7 +138,7 @@ class Outbound:
         if not outbox.push(message):
             self.lossy.add(to)
 
-    def take_posted(self) -> dict[int, None]:
+    def take_peers_with_messages(self) -> dict[int, None]:
         """Return and clear `posted`."""
         posted, self.posted = self.posted, {}
         return posted
@@ -147,7 +147,7 @@ class Outbound:
         """Record that a message to this peer was lost in transit."""
         self.lossy.add(peer)
 
-    def take_lossy(self) -> set[int]:
+    def take_peers_with_losses(self) -> set[int]:
         """Return and clear `lossy`."""
         lossy, self.lossy = self.lossy, set()
         return lossy

@@ -152,14 +152,14 @@ class Proposals:
     # --- proposing
 
     @property
-    def staged(self) -> bool:
+    def has_staged(self) -> bool:
         """Whether `take` may return anything."""
         return bool(self._staged or self._own_waiting)
 
     def take(self, max_bytes: int, now: float) -> list[tuple[Key, bytes]]:
         """Return the next commands to propose, with their keys, up to `max_bytes` in total.
 
-        They now count as proposed, unless they are passed to `dropped`.
+        They now count as proposed, unless they are passed to `requeue_dropped`.
         """
         self._assign_sequence_numbers(now)
         taken: list[tuple[Key, bytes]] = []
@@ -196,7 +196,7 @@ class Proposals:
             self._own_numbers += 1
             self._stage((own.session, pending.number), pending)
 
-    def dropped(self, taken: list[tuple[Key, bytes]]) -> None:
+    def requeue_dropped(self, taken: list[tuple[Key, bytes]]) -> None:
         """Requeue commands that the core refused, and that therefore are in no log or message."""
         again = {}
         for key, _ in taken:
@@ -214,9 +214,9 @@ class Proposals:
         """
         for key, pending in self._pending.items():
             if not pending.staged:
-                self._stage_again(key, pending)
+                self._restage(key, pending)
 
-    def _stage_again(self, key: Key, pending: _PendingCommand) -> None:
+    def _restage(self, key: Key, pending: _PendingCommand) -> None:
         pending.staged = True
         self._staged[key] = pending
 
@@ -288,14 +288,14 @@ class Proposals:
         for key, pending in list(self._pending.items()):
             if not pending.tokens:  # the command that opens this member's own session
                 if not leads and not pending.staged and now >= pending.again_at:
-                    self._stage_again(key, pending)
+                    self._restage(key, pending)
                 continue
             outcomes += self._expire(pending, now)
             if not pending.tokens:
                 pending.tokens = [(None, 0.0)]  # makes `_remove` release its bytes
                 self._remove(key, pending)
             elif not leads and not pending.staged and now >= pending.again_at:
-                self._stage_again(key, pending)
+                self._restage(key, pending)
         return outcomes
 
     def _expire(self, pending: _PendingCommand, now: float) -> list[Outcome]:

@@ -58,16 +58,16 @@ class ReadQueue:
         return self._count
 
     @property
-    def unasked(self) -> bool:
+    def has_unsent(self) -> bool:
         """Whether `take` would return a request."""
         return bool(self._new)
 
     @property
-    def confirmations(self) -> bool:
+    def has_confirmed(self) -> bool:
         """Whether `ready` may return tokens."""
         return bool(self._confirmed)
 
-    def ask(self, token: Any, deadline: float) -> None:
+    def enqueue(self, token: Any, deadline: float) -> None:
         """Queue a read.
 
         Raises:

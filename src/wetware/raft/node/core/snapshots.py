@@ -27,7 +27,7 @@ from wetware.errors import InternalError
 from wetware.raft.core import HardState, Snapshot
 from wetware.raft.core.errors import CompactedError, SnapshotOutOfDateError, UnavailableError
 from wetware.raft.log.errors import DiskError
-from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, Save, WriteQueue
+from wetware.raft.node.core.writes import AdoptSnapshot, LoadSnapshot, PersistRequest, WriteQueue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -82,7 +82,7 @@ class WriteJob:
     def __init__(
         self,
         store: Store,
-        work: Save | AdoptSnapshot | LoadSnapshot | SnapshotChunk,
+        work: PersistRequest | AdoptSnapshot | LoadSnapshot | SnapshotChunk,
         step: Any,
         *,
         light: bool = False,
@@ -187,7 +187,7 @@ class LogWrites:
         while (work := self._queue.next()) is not None:
             if isinstance(work, LoadSnapshot):
                 return WriteJob(self.store, work, None)
-            if isinstance(work, Save):
+            if isinstance(work, PersistRequest):
                 if self._commit is not None and not self._queue:
                     work.hard_state, self._commit = self._asked, None
                 return self._job(work)
@@ -211,7 +211,7 @@ class LogWrites:
         except (Exception, SystemExit) as error:  # noqa: BLE001 - the state machine's
             self._report("the state machine could not be saved", error)
             self._abandon_snapshot()
-            self.take_failed()
+            self.on_snapshot_failed()
         return None
 
     def _abandon_snapshot(self) -> None:
@@ -221,7 +221,7 @@ class LogWrites:
             if saving.file is not None:
                 saving.file.abandon()
 
-    def _job(self, save: Save) -> WriteJob:
+    def _job(self, save: PersistRequest) -> WriteJob:
         store, entries, snapshot = self.store, save.entries, save.snapshot
         light = not entries and snapshot is None
         if light and save.hard_state is not None:
@@ -230,7 +230,7 @@ class LogWrites:
         size = _UNKNOWN_SIZE if snapshot is not None else sum([len(entry.data) for entry in entries])
         return WriteJob(store, save, step, light=light, size=size)
 
-    def settle(self) -> None:
+    def prepare_shutdown(self) -> None:
         """Prepare for shutdown: abandon any snapshot, and hand the log the pending commit index."""
         self._abandon_snapshot()
         if self._commit is not None and self._commit.commit <= self.store.last_index():
@@ -248,7 +248,7 @@ class LogWrites:
             if job.failure is not None:
                 self._report("a snapshot could not be written, and is tried again later", job.failure)
                 self._abandon_snapshot()
-                self.take_failed()
+                self.on_snapshot_failed()
             elif work.data is None:
                 self._saving = None
                 self._queue.add(AdoptSnapshot(work.file))
@@ -259,7 +259,7 @@ class LogWrites:
             self.store.adopt(job.step)
         except DiskError as error:
             self._report("an obsolete file could not be removed", error)
-        if isinstance(work, Save):
+        if isinstance(work, PersistRequest):
             if work.snapshot is not None:
                 self._grown, self._last_size = 0, len(work.snapshot.data)
                 self._cached_snapshot = None
@@ -284,11 +284,11 @@ class LogWrites:
 
     # --- snapshots
 
-    def grown(self, size: int) -> None:
+    def record_applied_bytes(self, size: int) -> None:
         """Record that an entry of this size was applied."""
         self._grown += size
 
-    def wants_snapshot(self, state: ConfState) -> bool:
+    def is_snapshot_due(self, state: ConfState) -> bool:
         """Return whether a snapshot is due. If so, the caller must take it now."""
         if self._making:
             return False
@@ -300,18 +300,18 @@ class LogWrites:
         self._making = due or self._wanted
         return self._making
 
-    def taken(self, index: int, state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
+    def start_snapshot(self, index: int, state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
         """Start writing a snapshot. `pieces` yields the state machine's state at `index`."""
         self._saving = _SnapshotInProgress(index, state, pieces)
         self._waited = False
         self._grown = self._saved = 0
 
-    def take_failed(self) -> None:
+    def on_snapshot_failed(self) -> None:
         """Record a failed snapshot. It is retried when the log has grown again."""
         self._making = self._wanted = False
         self._grown = 0
 
-    def recent(self, state: ConfState) -> Snapshot | None:
+    def recent_snapshot(self, state: ConfState) -> Snapshot | None:
         """Return a snapshot for a follower, or None if one must be prepared first."""
         self._unused = 0
         snapshot = self._cached_snapshot

@@ -96,7 +96,7 @@ class ThriftyReplication:
             if not paused:
                 self._probe -= 1
                 if self._probe <= 0:
-                    paused = self._pause(self._beyond_majority(committed, members))
+                    paused = self._pause(self._voters_beyond_quorum(committed, members))
                     self._probe, self._until = PROBE_ENTRIES, now + PROBE_INTERVAL_SECONDS
         if requesters and not paused.isdisjoint(requesters):
             paused = self._pause(paused.difference(requesters))
@@ -113,7 +113,7 @@ class ThriftyReplication:
         self._deviation += (abs(off) - self._deviation) / 4
         self.late = min(max(self._mean + 4 * self._deviation, MIN_TIMEOUT_SECONDS), MAX_TIMEOUT_SECONDS)
 
-    def _beyond_majority(self, committed: int, members: ConfState) -> list[int]:
+    def _voters_beyond_quorum(self, committed: int, members: ConfState) -> list[int]:
         """Return the slowest voters that a majority does not need (invariants 1 and 3)."""
         core, voters = self._core, members.voters
         beyond = (len(voters) - 1) // 2

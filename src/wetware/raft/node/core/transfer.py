@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from wetware.raft.core import Message
     from wetware.raft.node.core.codec import SnapshotHead
 
-__all__ = ["Assembly", "IncomingTransfers", "chunks"]
+__all__ = ["IncomingTransfers", "SnapshotAssembler", "chunks"]
 
 
 def chunks(data: bytes, size: int) -> Iterator[memoryview]:
@@ -32,7 +32,7 @@ def chunks(data: bytes, size: int) -> Iterator[memoryview]:
         yield view[at : at + size]
 
 
-class Assembly:
+class SnapshotAssembler:
     """One snapshot that is arriving."""
 
     def __init__(self, head: SnapshotHead) -> None:
@@ -89,9 +89,9 @@ class IncomingTransfers:
     def __init__(self, *, max_size: int, max_transfers: int) -> None:
         self._max_size = max_size
         self._max_transfers = max_transfers
-        self._open: dict[int, Assembly] = {}
+        self._open: dict[int, SnapshotAssembler] = {}
 
-    def begin(self, head: SnapshotHead) -> Assembly:
+    def begin(self, head: SnapshotHead) -> SnapshotAssembler:
         """Start a transfer from its snapshot's header.
 
         Raises:
@@ -115,5 +115,5 @@ class IncomingTransfers:
                 used=len(self._open) + 1,
                 allowed=self._max_transfers,
             )
-        made = self._open[head.message.from_] = Assembly(head)
+        made = self._open[head.message.from_] = SnapshotAssembler(head)
         return made

@@ -32,11 +32,11 @@ class WriteLatency:
     def __init__(self) -> None:
         self._thread_writes_left = _INITIAL_THREAD_WRITES
 
-    def here(self, size: float) -> bool:
+    def can_write_inline(self, size: float) -> bool:
         """Return whether the event loop may do a write of `size` bytes itself."""
         return not self._thread_writes_left and size <= _MAX_INLINE_BYTES
 
-    def took(self, seconds: float) -> None:
+    def record_duration(self, seconds: float) -> None:
         """Record the duration of a write."""
         if seconds > _FAST_WRITE_SECONDS:
             self._thread_writes_left = max(

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
     from wetware.raft.core import Entry, Message, Snapshot
     from wetware.raft.node.store import SnapshotWriter
 
-__all__ = ["AdoptSnapshot", "LoadSnapshot", "Save", "WriteQueue"]
+__all__ = ["AdoptSnapshot", "LoadSnapshot", "PersistRequest", "WriteQueue"]
 
 
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
-class Save:
+class PersistRequest:
     """A consensus step to persist, and the responses to deliver afterwards."""
 
     hard_state: HardState | None = None
@@ -79,7 +79,7 @@ class WriteQueue:
         """Queue other work on the log."""
         self._queue.append((work, 0))
 
-    def next(self) -> Save | AdoptSnapshot | LoadSnapshot | None:
+    def next(self) -> PersistRequest | AdoptSnapshot | LoadSnapshot | None:
         """Remove and return the next write, or None."""
         queue = self._queue
         if not queue:
@@ -88,7 +88,7 @@ class WriteQueue:
         if isinstance(first, AdoptSnapshot | LoadSnapshot):
             queue.popleft()
             return first
-        save = Save()
+        save = PersistRequest()
         size = 0
         while queue:
             message, one = queue[0]

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-__all__ = ["NODE_VIEWER", "UNCLAIMED", "Access", "Hold", "Viewer"]
+__all__ = ["LEGACY_HOLD", "NODE_VIEWER", "Access", "Hold", "Viewer"]
 
 
 class Hold(NamedTuple):
@@ -38,7 +38,7 @@ class Hold(NamedTuple):
     name: str = ""
 
 
-UNCLAIMED: Final = Hold("", "named", private=True)
+LEGACY_HOLD: Final = Hold("", "named", private=True)
 """The hold that earlier versions put on blobs that the key-value store refers to.
 
 Until the owner of such a blob is known, any account that knows its CID can read it.
@@ -61,7 +61,7 @@ class Access(NamedTuple):
             return cls(owners, private=True, session=True)
         published = any(not hold.private and hold.kind != "cached" for hold in holds)
         private = not published and any(hold.private for hold in holds)
-        return cls(frozenset(hold.owner for hold in holds), private, unclaimed=UNCLAIMED in holds)
+        return cls(frozenset(hold.owner for hold in holds), private, unclaimed=LEGACY_HOLD in holds)
 
 
 class Viewer(NamedTuple):

@@ -13,7 +13,7 @@ Invariants:
 2. A holder that sends corrupt data is dropped. The pieces that it sent earlier were verified, and are kept. A
    holder is also dropped after `MAX_CONSECUTIVE_FAILURES` failures in a row.
 3. Each transfer starts at a random piece, so that nodes fetching the same blob soon have pieces to exchange.
-4. Small pieces are requested together, up to `AT_ONCE`.
+4. Small pieces are requested together, up to `MAX_BATCH_BYTES`.
 
 Tested in `tests/services/test_blob_download.py`.
 """
@@ -23,12 +23,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from wetware.services.blobs.core.manifest import AT_ONCE
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Sequence
 
-__all__ = ["AT_ONCE", "Download", "PieceRequest"]
+__all__ = ["MAX_BATCH_BYTES", "Download", "PieceRequest"]
 
 MAX_PIECES_PER_REQUEST: Final = 1024
 """The maximum number of pieces in one request."""
@@ -98,7 +98,7 @@ class Download:
         elif known.pieces is not None:
             known.pieces = pieces
 
-    def partial(self) -> list[Hashable]:
+    def partial_holders(self) -> list[Hashable]:
         """Return the holders that have only part of the blob, and may have gained pieces since."""
         return [
             name for name, holder in self._holders.items() if holder.pieces is not None and not holder.why
@@ -138,7 +138,7 @@ class Download:
             last < len(self._states)
             and last - first < MAX_PIECES_PER_REQUEST
             and self._states[last] == _MISSING
-            and size + self._sizes[last] <= AT_ONCE
+            and size + self._sizes[last] <= MAX_BATCH_BYTES
             and holder.has(last)
         ):
             size += self._sizes[last]
@@ -178,7 +178,7 @@ class Download:
         """Return whether any piece of a request is still missing, or all have arrived from another holder."""
         return self._states.find(_REQUESTED, ask.first, ask.first + ask.count) >= 0
 
-    def arrived(self, ask: PieceRequest) -> None:
+    def on_received(self, ask: PieceRequest) -> None:
         """Record that the requested pieces have arrived and were verified."""
         del self._requests[ask]
         self._holders[ask.holder].failures = 0
@@ -196,7 +196,7 @@ class Download:
         if holder.failures >= MAX_CONSECUTIVE_FAILURES:
             holder.why = why
 
-    def lied(self, ask: PieceRequest, why: str) -> None:
+    def on_corrupt_data(self, ask: PieceRequest, why: str) -> None:
         """Record that a holder sent corrupt data, and drop the holder."""
         self._requeue(ask)
         self._holders[ask.holder].why = why

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
 __all__ = [
-    "AT_ONCE",
+    "MAX_BATCH_BYTES",
     "MAX_FILES",
     "MAX_SIZE",
     "PIECE",
@@ -49,7 +49,7 @@ PIECE: Final = 256 << 10
 
 It fits in a CPU cache; larger pieces cost twice as much to hash and write.
 """
-AT_ONCE: Final = 1 << 20
+MAX_BATCH_BYTES: Final = 1 << 20
 """The maximum total size of the pieces in one message."""
 MAX_FILES: Final = 100_000
 MAX_PIECES: Final = 1 << 19

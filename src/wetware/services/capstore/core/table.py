@@ -23,14 +23,23 @@ from wetware.errors import BrokenError, LocalError, RemoteError
 if TYPE_CHECKING:
     from wetware.base.quota import Quota
 
-__all__ = ["ENTRIES", "MAX_NAME", "MAX_TOMBSTONES", "NAMES", "PAGE_SIZE", "Change", "LostEntryError", "Table"]
+__all__ = [
+    "ENTRY_QUOTA",
+    "MAX_NAME",
+    "MAX_TOMBSTONES",
+    "NAME_BYTES_QUOTA",
+    "PAGE_SIZE",
+    "Change",
+    "LostEntryError",
+    "Table",
+]
 __all__ += ["UnknownEntryError"]
 
 C = TypeVar("C")
 State = Literal["live", "lost", "deleted"]
 
-ENTRIES: Final = "stored capabilities"
-NAMES: Final = "bytes of their names"
+ENTRY_QUOTA: Final = "stored capabilities"
+NAME_BYTES_QUOTA: Final = "bytes of their names"
 """The name of the quota for the total size of capability names."""
 MAX_NAME: Final = 255
 PAGE_SIZE: Final = 1000
@@ -89,7 +98,7 @@ class Table(Generic[C]):
     def __len__(self) -> int:
         return len(self._entries)
 
-    def held(self, after: str, limit: int) -> tuple[list[tuple[str, C]], str]:
+    def live_page(self, after: str, limit: int) -> tuple[list[tuple[str, C]], str]:
         """Return a page of live capabilities, and the cursor for the next page ("" after the last one)."""
         names = self._names[(start := bisect_right(self._names, after)) : start + limit]
         capabilities = [(name, self._entries[name].capability) for name in names]
@@ -190,7 +199,7 @@ class Table(Generic[C]):
         return size
 
     def _ensure_capacity(self, name: str, quota: Quota, size: int) -> None:
-        if quota.fits(ENTRIES) and quota.fits(NAMES, size):
+        if quota.fits(ENTRY_QUOTA) and quota.fits(NAME_BYTES_QUOTA, size):
             return
         lost = sorted(
             (entry.revision, other)
@@ -199,10 +208,10 @@ class Table(Generic[C]):
         )
         for _, other in lost:
             self.delete(other)
-            if quota.fits(ENTRIES) and quota.fits(NAMES, size):
+            if quota.fits(ENTRY_QUOTA) and quota.fits(NAME_BYTES_QUOTA, size):
                 return
-        for kind, amount in ((ENTRIES, 1), (NAMES, size)):
-            quota.take(kind, amount)
+        for kind, amount in ((ENTRY_QUOTA, 1), (NAME_BYTES_QUOTA, size)):
+            quota.acquire(kind, amount)
             quota.add(kind, -amount)
 
     def delete(self, name: str, version: int = 0) -> bool:
@@ -222,7 +231,7 @@ class Table(Generic[C]):
             self._compacted_revision = self._deleted.pop(oldest)
         return True
 
-    def lose(self, name: str, capability: C) -> bool:
+    def mark_lost(self, name: str, capability: C) -> bool:
         """Mark an entry as lost if it still holds `capability`. Return whether it did."""
         entry = self._entries.get(name)
         if entry is None or entry.capability is None or entry.capability is not capability:
@@ -253,5 +262,5 @@ def _revision(change: tuple[int, str]) -> int:
 
 
 def _adjust_quota(entry: _Entry[C], sign: int) -> None:
-    entry.quota.add(ENTRIES, sign)
-    entry.quota.add(NAMES, sign * entry.size)
+    entry.quota.add(ENTRY_QUOTA, sign)
+    entry.quota.add(NAME_BYTES_QUOTA, sign * entry.size)

@@ -29,14 +29,24 @@ if TYPE_CHECKING:
 
     from wetware.base.quota import Quota
 
-__all__ = ["BYTES", "CALLS", "Case", "Channel", "Item", "Operation", "Outcome", "start", "withdraw"]
+__all__ = [
+    "BLOCKED_CALLS_QUOTA",
+    "BYTES_QUOTA",
+    "Case",
+    "Channel",
+    "Item",
+    "Operation",
+    "Outcome",
+    "start",
+    "withdraw",
+]
 
 V = TypeVar("V")
 EndReason = Literal["closed", "abandoned"]
 OutcomeKind = Literal["sent", "received", "closed", "abandoned"]
 
-BYTES: Final = "bytes in channels"
-CALLS: Final = "waiting channel operations"
+BYTES_QUOTA: Final = "bytes in channels"
+BLOCKED_CALLS_QUOTA: Final = "waiting channel operations"
 """The name of the quota for blocked operations."""
 
 
@@ -82,7 +92,7 @@ class Operation:
         self.done = False
 
     @property
-    def waits(self) -> bool:
+    def is_waiting(self) -> bool:
         """Whether the operation is still waiting, that is, neither completed nor reserved."""
         return not self.done and not self.reserved
 
@@ -161,12 +171,12 @@ class Channel(Generic[V]):
         self._end = self._end or "closed"
         return _settle(self)
 
-    def no_senders(self) -> list[Outcome]:
+    def on_senders_gone(self) -> list[Outcome]:
         """End the channel, because no handle is left that could send or close."""
         self._end = self._end or "abandoned"
         return _settle(self)
 
-    def no_receivers(self) -> list[Outcome]:
+    def on_receivers_gone(self) -> list[Outcome]:
         """End the channel, because no handle is left that could receive."""
         self._end = self._end or "abandoned"
         self._no_receivers = True
@@ -177,14 +187,14 @@ class Channel(Generic[V]):
     # --- operations ---
     def enter(self, case: Case[V]) -> None:
         """Add a case to the waiters. Raises `LimitError` if the quota is full."""
-        self._quota.take(CALLS)
+        self._quota.acquire(BLOCKED_CALLS_QUOTA)
         if case.value is None:
             self._receivers[case] = None
             return
         try:
-            self._quota.take(BYTES, case.size)
+            self._quota.acquire(BYTES_QUOTA, case.size)
         except LimitError:
-            self._quota.add(CALLS, -1)
+            self._quota.add(BLOCKED_CALLS_QUOTA, -1)
             raise
         item = case.item = Item(self, case.value, case.size, next(self._numbers), case)
         self._items[item.number] = self._blocked[item.number] = item
@@ -196,16 +206,16 @@ class Channel(Generic[V]):
         """
         if case in self._receivers:
             del self._receivers[case]
-            self._quota.add(CALLS, -1)
+            self._quota.add(BLOCKED_CALLS_QUOTA, -1)
         item, case.item = case.item, None
         if item is not None and item.sender is case and not item.taken:
             self._remove(item)
 
     def _remove(self, item: Item[V]) -> None:
         if self._items.pop(item.number, None) is not None:
-            self._quota.add(BYTES, -item.size)
+            self._quota.add(BYTES_QUOTA, -item.size)
             if self._blocked.pop(item.number, None) is not None:
-                self._quota.add(CALLS, -1)
+                self._quota.add(BLOCKED_CALLS_QUOTA, -1)
 
     def settle(self, done: _StepOutcomes) -> None:
         """Perform every case that can proceed now."""
@@ -221,11 +231,11 @@ class Channel(Generic[V]):
                 item.sender.operation.reserved = True
             done.add(case, "received", item)
             if not case.operation.approves:
-                self.keep(item, done)
+                self.commit_receive(item, done)
             self._fill_buffer(done)
         if self._end is not None and not self._items:
             for case in list(self._receivers):
-                if case.operation.waits:
+                if case.operation.is_waiting:
                     done.add(case, self._end)
 
     def _fill_buffer(self, done: _StepOutcomes) -> None:
@@ -240,7 +250,7 @@ class Channel(Generic[V]):
                 return
             case, item.sender = item.sender, None
             del self._blocked[item.number]
-            self._quota.add(CALLS, -1)
+            self._quota.add(BLOCKED_CALLS_QUOTA, -1)
             done.add(case, "sent")
 
     def _next_match(self) -> tuple[Case[V], Item[V]] | None:
@@ -252,7 +262,7 @@ class Channel(Generic[V]):
             return None
         for case in self._receivers:
             operation = case.operation
-            if operation.waits:
+            if operation.is_waiting:
                 own = first.sender is not None and first.sender.operation is operation
                 if (item := self._first_available(besides=operation) if own else first) is not None:
                     return case, item
@@ -267,7 +277,7 @@ class Channel(Generic[V]):
         return None
 
     # --- provisional receives ---
-    def keep(self, item: Item[V], done: _StepOutcomes) -> None:
+    def commit_receive(self, item: Item[V], done: _StepOutcomes) -> None:
         """Remove a received value permanently, and complete the operation that sent it."""
         self._remove(item)
         if item.sender is not None and not item.sender.operation.done:
@@ -278,11 +288,11 @@ class Channel(Generic[V]):
         if not item.taken or item.number not in self._items:
             return []
         done = _StepOutcomes()
-        self.keep(item, done)
+        self.commit_receive(item, done)
         done.channels.append(self)
-        return done.settled()
+        return done.run_to_completion()
 
-    def give_back(self, item: Item[V]) -> list[Outcome]:
+    def requeue(self, item: Item[V]) -> list[Outcome]:
         """Put a provisionally taken value back at its original position in the channel."""
         if not item.taken or item.number not in self._items:
             return []
@@ -316,7 +326,7 @@ class _StepOutcomes:
                 self.channels.append(each.channel)
         self.outcomes.append(Outcome(operation, case, how, item))
 
-    def settled(self) -> list[Outcome]:
+    def run_to_completion(self) -> list[Outcome]:
         """Run until no further case can proceed, and return all outcomes."""
         while self.channels:
             self.channels.pop(0).settle(self)
@@ -324,11 +334,11 @@ class _StepOutcomes:
 
 
 def _is_available(item: Item[Any]) -> bool:
-    return not item.taken and (item.sender is None or item.sender.operation.waits)
+    return not item.taken and (item.sender is None or item.sender.operation.is_waiting)
 
 
 def _settle(*channels: Channel[Any]) -> list[Outcome]:
-    return _StepOutcomes(*channels).settled()
+    return _StepOutcomes(*channels).run_to_completion()
 
 
 def start(operation: Operation) -> list[Outcome]:

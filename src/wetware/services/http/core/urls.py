@@ -13,7 +13,7 @@ from urllib.parse import quote, urljoin
 
 from wetware.errors import LocalError
 from wetware.services.http.core.values import as_bytes
-from wetware.services.outbound.core.hosts import normal_host, normal_port
+from wetware.services.outbound.core.hosts import normalize_host, parse_port
 
 __all__ = ["PORTS", "Url", "parse_url", "resolve_location"]
 
@@ -31,7 +31,7 @@ class Url:
 
     Attributes:
         scheme: `http` or `https`.
-        host: the host, in its normal form (`normal_host`).
+        host: the host, in its normal form (`normalize_host`).
         port: the explicit port, or the scheme's default.
         target: the path and query, in ASCII.
     """
@@ -73,9 +73,9 @@ def parse_url(text: str) -> Url:
     parts = _AUTHORITY.fullmatch(authority)
     if parts is None:
         raise LocalError(f"invalid URL {text[:80]!r}: cannot parse the host")
-    port = normal_port(parts[2]) if parts[2] else PORTS[scheme]
+    port = parse_port(parts[2]) if parts[2] else PORTS[scheme]
     path = quote(as_bytes(target), safe=_SAFE_CHARACTERS)
-    return Url(scheme, normal_host(parts[1]), port, path if path.startswith("/") else f"/{path}")
+    return Url(scheme, normalize_host(parts[1]), port, path if path.startswith("/") else f"/{path}")
 
 
 def resolve_location(base: Url, location: str) -> Url:

@@ -21,7 +21,7 @@ __all__ = ["Address", "parse_literal", "special_range_of", "unwrap_ipv4"]
 
 Address = IPv4Address | IPv6Address
 
-_IPV4: Final = [
+_SPECIAL_IPV4_RANGES: Final = [
     (IPv4Network(network), kind)
     for network, kind in (
         ("0.0.0.0/8", "in the local network range"),
@@ -43,7 +43,7 @@ _IPV4: Final = [
     )
 ]
 _PUBLIC: Final = IPv6Network("2000::/3")
-_IPV6: Final = [
+_SPECIAL_IPV6_RANGES: Final = [
     (IPv6Network(network), kind)
     for network, kind in (
         ("::1/128", "loopback"),
@@ -74,8 +74,8 @@ def special_range_of(address: Address) -> str:
     """Return a description of a special-purpose address, or "" for a public address."""
     address = unwrap_ipv4(address)
     if isinstance(address, IPv4Address):
-        return next((kind for network, kind in _IPV4 if address in network), "")
-    kind = next((kind for network, kind in _IPV6 if address in network), "")
+        return next((kind for network, kind in _SPECIAL_IPV4_RANGES if address in network), "")
+    kind = next((kind for network, kind in _SPECIAL_IPV6_RANGES if address in network), "")
     return kind or ("" if address in _PUBLIC else "reserved")
 
 

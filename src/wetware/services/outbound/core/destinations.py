@@ -26,7 +26,7 @@ from typing import Final
 
 from wetware.errors import LocalError, RemoteError
 from wetware.services.outbound.core.addresses import Address, parse_literal, special_range_of
-from wetware.services.outbound.core.hosts import normal_host, normal_port
+from wetware.services.outbound.core.hosts import normalize_host, parse_port
 
 __all__ = ["AllowList", "Destination", "NotPermittedError", "Route", "permitted_addresses"]
 
@@ -87,11 +87,11 @@ class Destination:
         name, equals, target = text.strip().partition("=")
         host, port = _split(name, text)
         if host != "*":
-            stem = normal_host(host.removeprefix("*."))
+            stem = normalize_host(host.removeprefix("*."))
             if host.startswith("*.") and parse_literal(stem) is not None:
                 raise LocalError(f"invalid host {text[:80]!r}: a wildcard cannot be used with an IP address")
             host = f"*.{stem}" if host.startswith("*.") else stem
-        permitted_addresses = None if port == "*" else frozenset([normal_port(port)] if port else ports)
+        permitted_addresses = None if port == "*" else frozenset([parse_port(port)] if port else ports)
         if permitted_addresses is not None and not permitted_addresses:
             raise LocalError(f"{text[:80]!r} has no port: use HOST:PORT")
         if not equals:
@@ -102,10 +102,10 @@ class Destination:
             raise LocalError(
                 f"invalid host {text[:80]!r}: expected an IP address after '=', not {there[:60]!r}"
             )
-        return cls(host, permitted_addresses, address, normal_port(at) if at else None)
+        return cls(host, permitted_addresses, address, parse_port(at) if at else None)
 
     def covers(self, host: str, port: int) -> bool:
-        """Return whether the entry permits a host (normalized by `normal_host`) and port."""
+        """Return whether the entry permits a host (normalized by `normalize_host`) and port."""
         if self.ports is not None and port not in self.ports:
             return False
         if self.host == "*":
@@ -127,7 +127,7 @@ class Destination:
         )
 
     @property
-    def only(self) -> tuple[str, int] | None:
+    def single_endpoint(self) -> tuple[str, int] | None:
         """The host and port, if the entry permits exactly one; otherwise None."""
         if self.host.startswith("*") or self.ports is None or len(self.ports) != 1:
             return None
@@ -178,7 +178,7 @@ class AllowList:
             LocalError: `host` is not a valid host name or address.
             NotPermittedError: no entry permits the host and port.
         """
-        host = normal_host(host)
+        host = normalize_host(host)
         entries = [entry for entry in self.entries if entry.covers(host, port)]
         if not entries:
             named = ", ".join(str(entry) for entry in self.entries[:8]) or "nothing"

@@ -20,18 +20,18 @@ from typing import Final
 from wetware.errors import LocalError
 from wetware.services.outbound.core.addresses import parse_literal
 
-__all__ = ["normal_host", "normal_port"]
+__all__ = ["normalize_host", "parse_port"]
 
 _LABEL: Final = re.compile(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?")
 _NUMBER: Final = re.compile(r"[0-9]+|0x[0-9a-f]*")
 _MAX_NAME_LENGTH: Final = 253
-_JOINERS: Final = "\u200c\u200d"
+_ZERO_WIDTH_JOINERS: Final = "\u200c\u200d"
 _CACHED_HOSTS: Final = 256
 """The number of normalized hosts to cache. Each request normalizes its host several times."""
 
 
 @lru_cache(maxsize=_CACHED_HOSTS)
-def normal_host(text: str) -> str:
+def normalize_host(text: str) -> str:
     """Normalize a host name or address. IPv6 loses its brackets, and IPv4-mapped addresses become IPv4.
 
     Raises:
@@ -69,7 +69,9 @@ def _encode_idna(name: str, text: str) -> str:
             if label.isascii():
                 continue
             idna.check_initial_combiner(label)
-            if not all(idna.valid_contextj(label, at) for at, c in enumerate(label) if c in _JOINERS):
+            if not all(
+                idna.valid_contextj(label, at) for at, c in enumerate(label) if c in _ZERO_WIDTH_JOINERS
+            ):
                 raise idna.IDNAError("misplaced zero-width joiner")
             if is_bidi:
                 idna.check_bidi(label, check_ltr=True)
@@ -78,7 +80,7 @@ def _encode_idna(name: str, text: str) -> str:
     return ".".join(each if each.isascii() else f"xn--{each.encode('punycode').decode()}" for each in labels)
 
 
-def normal_port(text: str) -> int:
+def parse_port(text: str) -> int:
     """Parse a port. Raises `LocalError` for anything but 1 to 65535 in decimal digits."""
     if not (text.isascii() and text.isdecimal() and len(text) <= 5 and 0 < int(text) <= 65_535):
         raise LocalError(f"invalid port {text[:20]!r}: use a number from 1 to 65535")

@@ -118,7 +118,7 @@ class Mailbox:
             if was_empty:
                 self._wake()
 
-    def miss(self, count: int) -> None:
+    def record_lost(self, count: int) -> None:
         """Record that `count` messages were lost in transit."""
         was_empty = self.is_empty
         self._gap = min(self._gap + count, _MAX_GAP)  # `count` comes from another node, so cap it

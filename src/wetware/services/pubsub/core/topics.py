@@ -40,8 +40,8 @@ __all__ = [
     "MAX_TOPICS",
     "SUBSCRIPTION_TTL_SECONDS",
     "Batch",
-    "Hold",
     "Topic",
+    "TopicRef",
     "Topics",
     "check_name",
     "check_sizes",
@@ -99,7 +99,7 @@ class Topic:
         self.seen: dict[PeerId, tuple[int, int]] = {}  # publishing node -> (stream, next sequence number)
 
 
-class Hold:
+class TopicRef:
     """A reference to a topic, which keeps it alive.
 
     Attributes:
@@ -152,7 +152,7 @@ class Topics:
         return len(self._topics)
 
     # --- local use ---
-    def join(self, name: str, quota: Quota, kind: str = "topics") -> Hold:
+    def join(self, name: str, quota: Quota, kind: str = "topics") -> TopicRef:
         """Join a topic, creating it if necessary, and return a hold on it.
 
         Args:
@@ -165,7 +165,7 @@ class Topics:
             LimitError: there are too many topics.
         """
         check_name(name)
-        quota.take(kind)
+        quota.acquire(kind)
         topic = self._topics.get(name)
         if topic is None:
             if len(self._topics) >= MAX_TOPICS:
@@ -178,7 +178,7 @@ class Topics:
                 )
             topic = self._topics[name] = Topic(name, self._random_id())
         topic.holds += 1
-        return Hold(self, topic, quota, kind)
+        return TopicRef(self, topic, quota, kind)
 
     def _released(self, topic: Topic) -> None:
         topic.holds -= 1
@@ -244,7 +244,7 @@ class Topics:
         return Batch(name, topic.stream, topic.number - len(topic.pending), ())
 
     # --- other nodes ---
-    def wants(self, peer: PeerId, names: Iterable[str], now: float) -> None:
+    def set_peer_subscriptions(self, peer: PeerId, names: Iterable[str], now: float) -> None:
         """Replace the list of topics that another node subscribes to.
 
         Raises:
@@ -276,7 +276,7 @@ class Topics:
             self.forget(peer)
         return late
 
-    def interested(self, name: str) -> list[PeerId]:
+    def subscribed_peers(self, name: str) -> list[PeerId]:
         """Return the other nodes that subscribe to a topic."""
         return list(self._peers_by_topic.get(name, ()))
 
@@ -306,7 +306,7 @@ class Topics:
             messages = messages[behind:]
         for mailbox in topic.mailboxes:
             if behind < 0:
-                mailbox.miss(-behind)
+                mailbox.record_lost(-behind)
         _deliver(topic, peer, messages)
         topic.seen[peer] = batch.stream, max(expected, batch.first + len(batch.messages))
 

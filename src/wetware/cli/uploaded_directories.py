@@ -18,10 +18,10 @@ if TYPE_CHECKING:
     from wetware.client.sent_directories import SentDirectory
     from wetware.schema.core_capnp import Volume
 
-__all__ = ["CarriedDirectories"]
+__all__ = ["UploadedDirectories"]
 
 
-class CarriedDirectories:
+class UploadedDirectories:
     """The directories given with `--dir`.
 
     Args:
@@ -47,9 +47,11 @@ class CarriedDirectories:
             from wetware.client.sent_directories import SentDirectory
 
             for guest, grant in self._grants.items():
-                self._sent[guest] = await SentDirectory.of(grant.host)
+                self._sent[guest] = await SentDirectory.from_path(grant.host)
 
-    async def missing(self, cluster: Fleet, volumes: Sequence[VolumeGrant]) -> dict[str, float] | None:
+    async def missing_fractions(
+        self, cluster: Fleet, volumes: Sequence[VolumeGrant]
+    ) -> dict[str, float] | None:
         """Return the fraction of the directories' data that each node lacks, by peer id.
 
         Only reachable nodes that have all the given volumes are included. Returns None if there are no
@@ -58,16 +60,16 @@ class CarriedDirectories:
         if not volumes and not self._sent:
             return None
 
-        from wetware.client.sent_directories import missing_part
+        from wetware.client.sent_directories import missing_fraction_at
 
         dirs = {each.guest: each.volume for each in volumes} | self._sent
-        found, _ = await cluster.ask_all(cluster.rows, partial(missing_part, dirs))
+        found, _ = await cluster.query_all(cluster.rows, partial(missing_fraction_at, dirs))
         return {peer: part for peer, part in found.items() if part is not None}
 
-    async def at(self, node: RemoteNode, name: str) -> dict[str, Volume]:
+    async def upload_to(self, node: RemoteNode, name: str) -> dict[str, Volume]:
         """Upload the directories to a node, and return their volumes by guest path."""
         volumes = {}
         for guest, sent in self._sent.items():
             with Progress(f"sending {sent.blob.name} to {name}") as told:
-                volumes[guest] = await sent.at(node, told)
+                volumes[guest] = await sent.send_to(node, told)
         return volumes

@@ -19,13 +19,17 @@ import logging
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import BrokenError, LocalError, RemoteError, WetwareError
-from wetware.kv.copy_directory import CopyDirectory, Identity, new_member_id, new_store_id
-from wetware.kv.core.group import Copy, must_yield
-from wetware.kv.core.inherited_voters import RECORD_FROM_SECONDS, RECORD_UNTIL_SECONDS, inherit
+from wetware.kv.core.group import ReplicaState, must_drop_replica
+from wetware.kv.core.inherited_voters import (
+    RECORD_FROM_SECONDS,
+    RECORD_UNTIL_SECONDS,
+    select_inherited_voters,
+)
 from wetware.kv.core.keyspace import State
 from wetware.kv.core.transaction import VERSION_GAP
 from wetware.kv.embedded import EmbeddedEngine, describe_failure, encode_initial_snapshot
 from wetware.kv.leader import Leader
+from wetware.kv.replica_directory import Identity, ReplicaDirectory, new_member_id, new_store_id
 from wetware.kv.replica_guard import ReplicaGuard, Verdict
 
 if TYPE_CHECKING:
@@ -64,10 +68,10 @@ class LocalReplica:
         self._upgraded = False
         self._ever_granted_members: set[int] = set()
         self._inherited_voters: dict[int, str] = {}
-        self._closed_state = Copy()
-        self._directory = None if data is None else CopyDirectory(data)
+        self._closed_state = ReplicaState()
+        self._directory = None if data is None else ReplicaDirectory(data)
         self._identity: Identity | None = None
-        self._known_store = "" if self._directory is None else self._directory.known()
+        self._known_store = "" if self._directory is None else self._directory.last_store_id()
         self._open_lock = asyncio.Lock()  # without it, two concurrent calls would create two stores
         self._neighbours: StoreNeighbours | None = None
         self._leading: asyncio.Task[None] | None = None
@@ -78,7 +82,7 @@ class LocalReplica:
         """Open the replica, if there is one."""
         if self._directory is not None and self._directory.identity() is not None:
             self._upgraded = not self._directory.history()  # earlier versions wrote no history
-            await self.opened()
+            await self.open_or_create()
 
     def join(self, neighbours: StoreNeighbours) -> None:
         """Join a cluster."""
@@ -88,7 +92,7 @@ class LocalReplica:
     async def close(self) -> None:
         """Stop the replica."""
         # While it is reopened, the node still claims its replica: else the leader would replace it.
-        self._closed_state = self.state or Copy()
+        self._closed_state = self.state or ReplicaState()
         engine, self.engine, self.guard = self.engine, None, None
         leading, self._leading = self._leading, None
         if leading is not None:
@@ -99,28 +103,28 @@ class LocalReplica:
 
     # --- state
     @property
-    def kept(self) -> bool:
+    def is_enabled(self) -> bool:
         """Whether this node can hold a replica."""
         return self._directory is not None
 
     @property
-    def state(self) -> Copy | None:
+    def state(self) -> ReplicaState | None:
         """The state to report to other nodes; None if this node cannot hold a replica."""
         if self._directory is None:
             return None
         if self._identity is None:
-            return Copy()
+            return ReplicaState()
         if self.engine is None:
             return self._closed_state
-        return Copy(self._identity.store, self._identity.member, self.engine.empty)
+        return ReplicaState(self._identity.store, self._identity.member, self.engine.empty)
 
     @property
-    def votes(self) -> bool:
+    def is_voter(self) -> bool:
         """Whether this node is a voter, according to its own log."""
         return self.engine is not None and self.engine.node.id in self.engine.node.member.conf_state.voters
 
     @property
-    def replaced(self) -> tuple[str, ...]:
+    def replaced_store_ids(self) -> tuple[str, ...]:
         """The ids of the stores that this node's store has replaced."""
         return () if self._identity is None else self._identity.replaced
 
@@ -132,7 +136,7 @@ class LocalReplica:
 
     def problems(self) -> list[str]:
         """Return the replica's problems that need an operator's attention."""
-        aside = {} if self._directory is None else self._directory.set_aside()
+        aside = {} if self._directory is None else self._directory.set_aside_replicas()
         found = [_set_aside_message(path, reason) for path, reason in aside.items()]
         if self.guard is not None:
             found += map(self.guard.describe, self.guard.conflicts)
@@ -144,7 +148,7 @@ class LocalReplica:
             raise BrokenError(f"this node has no replica of the store {store[:8]}")
         return self.engine.node.peer(member) if member else self.engine.node.client
 
-    def remember(self, copies: Mapping[str, Copy]) -> None:
+    def record_store_id(self, copies: Mapping[str, ReplicaState]) -> None:
         """Record the id of the cluster's store (invariant 2).
 
         Raises:
@@ -154,7 +158,7 @@ class LocalReplica:
         if stores and self._known_store not in stores:
             self._known_store = min(stores)
             if self._directory is not None:
-                self._directory.remember(self._known_store)
+                self._directory.save_store_id(self._known_store)
         elif not stores and all(copy.store != self._known_store for copy in copies.values()):
             # Empty replicas count too: after a start, a replica reports data until it has applied its log.
             self._check_no_known_store()
@@ -167,7 +171,7 @@ class LocalReplica:
             )
 
     # --- opening and replacing
-    async def opened(self) -> EmbeddedEngine:
+    async def open_or_create(self) -> EmbeddedEngine:
         """Return the running engine. If the node has no replica, create a new store.
 
         Raises:
@@ -189,7 +193,7 @@ class LocalReplica:
                         raise BrokenError("this node is rejoining the store: try again")
                     self._check_no_known_store()
                     identity = Identity(new_store_id(), new_member_id(), founder=True)
-                    self._directory.begin(identity)
+                    self._directory.create(identity)
                 await self._open(identity)
             assert self.engine is not None, "it was opened"
             return self.engine
@@ -231,11 +235,15 @@ class LocalReplica:
         recording = self._upgraded and RECORD_FROM_SECONDS <= neighbours.uptime <= RECORD_UNTIL_SECONDS
         if self._directory is None or self.engine is None or not (recording or self._inherited_voters):
             return
-        previous, claims, granted = self._inherited_voters, neighbours.claims(store), neighbours.granted()
+        previous, claims, granted = (
+            self._inherited_voters,
+            neighbours.claimed_member_ids(store),
+            neighbours.admitted_peers(),
+        )
         # Otherwise a voter whose grant is revoked within the recording period would be inherited.
         self._ever_granted_members |= {member for peer, member in claims.items() if peer in granted}
         voters = {*self.engine.node.status().voters} - self._ever_granted_members if recording else ()
-        self._inherited_voters = inherit(previous, voters, claims, granted)
+        self._inherited_voters = select_inherited_voters(previous, voters, claims, granted)
         self._admit_inherited()
         if self._inherited_voters != previous:
             self._directory.save_inherited_voters(self._inherited_voters)
@@ -254,13 +262,15 @@ class LocalReplica:
                 raise LocalError("no reachable node has a replica of the store: start a node with a replica")
             await self.close()
             if not content and engine is not None:
-                engine.keyspace.skip(VERSION_GAP)  # only now: the old group must never see these revisions
-                content = await engine.content()
+                engine.keyspace.skip_revisions(
+                    VERSION_GAP
+                )  # only now: the old group must never see these revisions
+                content = await engine.snapshot_bytes()
             content = content or encode_initial_snapshot(State(VERSION_GAP, 0, {}, {}, (VERSION_GAP, [])))
             replaced = (self._known_store,) if old is None else (*old.replaced, old.store)
             identity = Identity(new_store_id(), new_member_id(), founder=True, replaced=replaced)
-            self._directory.begin(identity)
-            self._directory.remember("")
+            self._directory.create(identity)
+            self._directory.save_store_id("")
             self._known_store = ""
             await self._open(identity, content)
         log.warning("the store %s was replaced by the new store %s", replaced[-1][:8], identity.store[:8])
@@ -281,7 +291,7 @@ class LocalReplica:
                 raise RemoteError(f"this node already has a non-empty replica of the store {copy.store[:8]}")
             await self.close()
             identity = Identity(store, new_member_id(), founder=False)
-            self._directory.begin(identity)
+            self._directory.create(identity)
             await self._open(identity)
         return identity.member
 
@@ -294,12 +304,12 @@ class LocalReplica:
         if guard.has_revoked_link:
             await self._apply_verdict(guard, None)
             return
-        for peer, other in neighbours.copies().items():
+        for peer, other in neighbours.replicas().items():
             if other.store and other.store != mine.store:
                 with contextlib.suppress(WetwareError):
-                    theirs = await neighbours.copy(peer)
+                    theirs = await neighbours.query_replica(peer)
                     mine = self.state or mine  # a write may have arrived meanwhile
-                    if must_yield(mine, *theirs):
+                    if must_drop_replica(mine, *theirs):
                         log.warning("this node's store is being replaced by the store of node %s", peer)
                         reason = f"the store was replaced by that of {peer}, which may lack its last writes"
                         await self._apply_verdict(guard, Verdict("" if mine.empty else reason))
@@ -322,12 +332,12 @@ class LocalReplica:
             if verdict.reason:
                 space = engine.keyspace
                 reason = f"{verdict.reason} (version {space.revision}, {len(space)} keys)"
-                log.warning("%s", _set_aside_message(self._directory.put_aside(reason), reason))
+                log.warning("%s", _set_aside_message(self._directory.move_to_backup(reason), reason))
                 self.divergences += 1
                 status = engine.node.status()  # each entry that it has not applied may be one more revision
                 self.abandoned_revision = space.revision + max(status.last_index - status.applied, 0)
             else:
-                self._directory.put_aside()
+                self._directory.move_to_backup()
             self._identity, self._neighbours.inherited = None, {}
             self._neighbours.announce()
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp import hooks
 from wetware.capnp.rpc.core.capability import Answer
-from wetware.capnp.rpc.exceptions import CallCancelledError, call_error, for_peer
+from wetware.capnp.rpc.exceptions import CallCancelledError, call_error, encode_for_peer
 from wetware.capnp.wire.message import MessageBuilder
 from wetware.errors import LocalError, WetwareError
 
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.failures import FailureLog
     from wetware.capnp.rpc.streaming_order import StreamingOrder
 
-__all__ = ["Carrier", "failed", "finished"]
+__all__ = ["HandlerTask", "settle_with_error", "settle_with_result"]
 
 _EMPTY: Final = MessageBuilder()
 """Empty results; never written to."""
 
 
-class Carrier:
+class HandlerTask:
     """A spare task, in which the next handler is started.
 
     Args:
@@ -99,7 +99,7 @@ class Carrier:
         except BaseException as failure:  # noqa: BLE001 - rule 3
             self._failed(call, failure)
         else:
-            finished(call, result)
+            settle_with_result(call, result)
             if self.streaming is not None:
                 self.streaming.end(None)
         finally:
@@ -108,7 +108,7 @@ class Carrier:
     def _failed(self, call: LocalCall, failure: BaseException) -> None:
         """Fail the call. A streaming call also fails later calls, unless it was cancelled."""
         cancelled = call.done
-        failed(call, failure, self._failures)
+        settle_with_error(call, failure, self._failures)
         if self.streaming is not None:
             self.streaming.end(None if cancelled else call.failure)
 
@@ -151,14 +151,14 @@ def _resume(
         error = thrown_in = None
 
 
-def finished(call: LocalCall, result: Any) -> None:
+def settle_with_result(call: LocalCall, result: Any) -> None:
     """Settle a call whose handler has returned."""
     if result is None:
         if not call.is_linked:
             call.finish(_EMPTY, None)
     elif result is hooks.LATER:
         if call.unwanted:
-            call.reconsider()
+            call.cancel_if_unused()
     elif isinstance(result, Answer):
         call.link(result)
     elif isinstance(result, hooks.Answer):
@@ -167,13 +167,13 @@ def finished(call: LocalCall, result: Any) -> None:
         call.finish(result, None)
 
 
-def failed(call: LocalCall, error: BaseException, failures: FailureLog) -> None:
+def settle_with_error(call: LocalCall, error: BaseException, failures: FailureLog) -> None:
     """Settle a call whose handler has raised."""
     if isinstance(error, asyncio.CancelledError):
         call.finish(None, CallCancelledError("the callee cancelled the call"))
         return
     if not isinstance(error, WetwareError | NotImplementedError):
         server = call.cap.server if call.cap is not None else None
-        failures.tell(f"a handler of {type(server).__qualname__}", error)
+        failures.record(f"a handler of {type(server).__qualname__}", error)
     # local and remote callers get the same error, without this one's traceback
-    call.finish(None, call_error(*for_peer(error)))
+    call.finish(None, call_error(*encode_for_peer(error)))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import Event, Transaction
-from wetware.kv.server import RESERVED
+from wetware.kv.server import RESERVED_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Mapping
@@ -20,23 +20,23 @@ if TYPE_CHECKING:
     from wetware.kv.server import StoreService
     from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["OwnRecords"]
+__all__ = ["InternalRecords"]
 
-_PREFIX_LENGTH = len(RESERVED)
+_PREFIX_LENGTH = len(RESERVED_PREFIX)
 
 
-class OwnRecords(Store):
-    """The records of `StoreService.own("")`, for the node itself."""
+class InternalRecords(Store):
+    """The records of `StoreService.internal_handle("")`, for the node itself."""
 
     __slots__ = ("_engine",)
 
     def __init__(self, service: StoreService[Any]) -> None:
-        super().__init__(service.own(""))
+        super().__init__(service.internal_handle(""))
         self._engine = service.engine
 
     async def get_all(self, keys: Iterable[str]) -> list[Item]:
         """Return the items for the given keys, omitting missing keys."""
-        found, _ = await self._engine().get([RESERVED + key for key in keys])
+        found, _ = await self._engine().get([RESERVED_PREFIX + key for key in keys])
         return _without_prefix(found)
 
     async def commit(
@@ -52,9 +52,12 @@ class OwnRecords(Store):
         if blobs:  # only the handle replicates blobs
             return await super().commit(expect=expect, put=put, delete=delete, lease=lease, blobs=blobs)
         transaction = Transaction(
-            {RESERVED + key: version for key, version in (expect or {}).items()},
-            {RESERVED + key: v.encode() if isinstance(v, str) else v for key, v in (put or {}).items()},
-            tuple(RESERVED + key for key in delete),
+            {RESERVED_PREFIX + key: version for key, version in (expect or {}).items()},
+            {
+                RESERVED_PREFIX + key: v.encode() if isinstance(v, str) else v
+                for key, v in (put or {}).items()
+            },
+            tuple(RESERVED_PREFIX + key for key in delete),
             0 if lease is None else lease.number,
         )
         transaction.check()
@@ -63,7 +66,7 @@ class OwnRecords(Store):
 
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Store.changes`."""
-        events, revision = await self._engine().events(RESERVED + prefix, since)
+        events, revision = await self._engine().events(RESERVED_PREFIX + prefix, since)
         return [Event(key[_PREFIX_LENGTH:], value, version) for key, value, version in events], revision
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import click
 
-from wetware.cli.options import DURATION, Kind
+from wetware.cli.options import DURATION, TextParamType
 from wetware.errors import LocalError
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "ADDRESS",
-    "ADDRESS_TO_LISTEN",
+    "LISTEN_ADDRESS",
     "client_options",
     "cluster_key_option",
     "connected",
@@ -29,7 +29,7 @@ __all__ = [
 F = TypeVar("F", bound="Callable[..., Any]")
 
 
-class _Address(Kind):
+class _Address(TextParamType):
     name = "host:port"
 
     def __init__(self, default_port: int | None = None) -> None:
@@ -47,7 +47,7 @@ class _Address(Kind):
 
 
 ADDRESS: Final = _Address()
-ADDRESS_TO_LISTEN: Final = _Address(default_port=0)
+LISTEN_ADDRESS: Final = _Address(default_port=0)
 
 ns_option = click.option(
     "--ns",

@@ -8,14 +8,14 @@ from typing import TypeVar
 
 from wetware.errors import RemoteError
 
-__all__ = ["SendingOnce", "Told"]
+__all__ = ["BlobDistributor", "ProgressCallback"]
 
 T = TypeVar("T")
-Told = Callable[[int, int], None]
+ProgressCallback = Callable[[int, int], None]
 """A progress callback, called with the bytes transferred and the total."""
 
 
-class SendingOnce:
+class BlobDistributor:
     """One blob that is being distributed to several nodes.
 
     The first node downloads it from this program. Once that has started, the others download it from that
@@ -26,29 +26,33 @@ class SendingOnce:
     def __init__(self) -> None:
         self._upload_started: asyncio.Event | None = None
 
-    async def to(self, ask: Callable[[bool, Told], Awaitable[T]], told: Told | None = None) -> T:
+    async def send_to(
+        self,
+        ask: Callable[[bool, ProgressCallback], Awaitable[T]],
+        on_progress: ProgressCallback | None = None,
+    ) -> T:
         """Distribute the blob to one more node.
 
         Args:
             ask: asks the node to get the blob, from this program (True) or from other nodes, and reports
                 progress.
-            told: called with the same progress.
+            on_progress: called with the same progress.
         """
 
-        def tell(done: int, total: int) -> None:
+        def report_progress(done: int, total: int) -> None:
             begun.set()
-            if told is not None:
-                told(done, total)
+            if on_progress is not None:
+                on_progress(done, total)
 
         if self._upload_started is None:
             begun = self._upload_started = asyncio.Event()
             try:
-                return await ask(True, tell)
+                return await ask(True, report_progress)
             finally:
                 begun.set()
         begun = self._upload_started
         await begun.wait()
         try:
-            return await ask(False, tell)
+            return await ask(False, report_progress)
         except RemoteError:
-            return await ask(True, tell)
+            return await ask(True, report_progress)

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 __all__ = ["apply_leash_file", "describe_objects", "leash_option"]
 
-RULES: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
+RULE_KEYS: Final = ("only", "max_calls", "ask", "until", "record", "dry_run")
 
 leash_option = click.option(
     "--leash",
@@ -138,9 +138,9 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
         table = with_current_names(table, FORMER_LEASH_RULES)
     except LocalError as error:
         raise click.UsageError(f"{where}: {error}") from None
-    if unknown := sorted(set(table) - set(RULES)):
+    if unknown := sorted(set(table) - set(RULE_KEYS)):
         raise click.UsageError(
-            f"{where} has the unknown rule {unknown[0]!r}; valid rules: {', '.join(RULES)}"
+            f"{where} has the unknown rule {unknown[0]!r}; valid rules: {', '.join(RULE_KEYS)}"
         )
     only, record = table.get("only"), table.get("record")
     if not (only is None or (isinstance(only, list) and all(isinstance(name, str) for name in only))):

@@ -19,7 +19,7 @@ from typing import Final
 
 from wetware.errors import RemoteError
 
-__all__ = ["Answer", "InvalidAnswerError", "checked_lines", "error_response"]
+__all__ = ["InvalidResponseError", "ResponseEncoder", "error_response", "validate_header_lines"]
 
 _TOKEN: Final = rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+"
 _HEADER_LINES: Final = re.compile(rb"(?:" + _TOKEN + rb": [^\x00-\x08\x0a-\x1f\x7f]*\r\n)*")
@@ -38,14 +38,14 @@ _RESET_CONTENT: Final = 205
 _UPGRADE_REQUIRED: Final = 426
 
 
-class InvalidAnswerError(RemoteError):
+class InvalidResponseError(RemoteError):
     """The application sent an invalid response."""
 
 
-def checked_lines(lines: bytes) -> bytes:
-    """Check a program's header lines, and return them. Raises `InvalidAnswerError` for invalid ones."""
+def validate_header_lines(lines: bytes) -> bytes:
+    """Check a program's header lines, and return them. Raises `InvalidResponseError` for invalid ones."""
     if _HEADER_LINES.fullmatch(lines) is None:
-        raise InvalidAnswerError("the application sent invalid headers")
+        raise InvalidResponseError("the application sent invalid headers")
     return lines
 
 
@@ -56,14 +56,14 @@ def _parse_headers(lines: bytes) -> tuple[bytes, int | None, bool, bool]:
     there is a date header, and whether to close the connection.
 
     Raises:
-        InvalidAnswerError: a line is not a valid header, or the length is not a number.
+        InvalidResponseError: a line is not a valid header, or the length is not a number.
     """
     length, dated, closes = None, False, False
-    for name, value in _SERVER_HEADERS.findall(checked_lines(lines)):
+    for name, value in _SERVER_HEADERS.findall(validate_header_lines(lines)):
         name = name.lower()  # noqa: PLW2901 - the same name, in small letters
         if name == b"content-length":
             if _LENGTH.fullmatch(value) is None or length is not None:
-                raise InvalidAnswerError("the application sent an invalid Content-Length")
+                raise InvalidResponseError("the application sent an invalid Content-Length")
             length = int(value)
         elif name == b"date":
             dated = True
@@ -81,7 +81,7 @@ Most applications send the same headers repeatedly, and parsing them is half the
 """
 
 
-class Answer:
+class ResponseEncoder:
     """The response to one request.
 
     Args:
@@ -106,7 +106,7 @@ class Answer:
         self.begun = False
         self.until_close = False
 
-    def begin(self, status: int, lines: bytes, body: bytes, date: bytes, *, whole: bool) -> bytes:
+    def encode_head(self, status: int, lines: bytes, body: bytes, date: bytes, *, whole: bool) -> bytes:
         """Serialize the status line, the headers, and the part of the body that is available.
 
         Args:
@@ -117,15 +117,17 @@ class Answer:
             whole: whether `body` is the whole body.
 
         Raises:
-            InvalidAnswerError: the status, the lines or the length are invalid.
+            InvalidResponseError: the status, the lines or the length are invalid.
         """
         first = _STATUS_LINES.get(status)
         if first is None:
             if not 200 <= status <= 599:
-                raise InvalidAnswerError(f"the application sent the invalid status {status}")
+                raise InvalidResponseError(f"the application sent the invalid status {status}")
             first = f"HTTP/1.1 {status} \r\n".encode()
         elif status < 200:
-            raise InvalidAnswerError(f"the application sent the status {status}, which is not a final status")
+            raise InvalidResponseError(
+                f"the application sent the status {status}, which is not a final status"
+            )
         read = _parse_headers_cached if len(lines) <= MAX_CACHED_HEADER_BYTES else _parse_headers
         lines, length, dated, closes = read(lines)
         if closes:
@@ -144,7 +146,7 @@ class Answer:
         elif length is not None:
             self._remaining_bytes = length - len(body)
             if self._remaining_bytes < 0 or (whole and self._remaining_bytes):
-                raise InvalidAnswerError("the application's response does not match its Content-Length")
+                raise InvalidResponseError("the application's response does not match its Content-Length")
         elif whole:
             end = b"content-length: %d\r\n" % len(body)
         elif self._is_http_10:
@@ -163,17 +165,17 @@ class Answer:
         self.begun = True
         return b"%b%b%b%b\r\n%b" % (first, lines, b"" if dated else date, end, body)
 
-    def part(self, body: bytes, *, last: bool) -> bytes:
+    def encode_chunk(self, body: bytes, *, last: bool) -> bytes:
         """Serialize the next chunk of the body.
 
-        Raises `InvalidAnswerError` if the body is longer or shorter than its declared length.
+        Raises `InvalidResponseError` if the body is longer or shorter than its declared length.
         """
         if self._omit_body:
             return b""
         if self._remaining_bytes is not None:
             self._remaining_bytes -= len(body)
             if self._remaining_bytes < 0 or (last and self._remaining_bytes):
-                raise InvalidAnswerError("the application's response does not match its Content-Length")
+                raise InvalidResponseError("the application's response does not match its Content-Length")
             return body
         if not self._chunked:
             return body
@@ -187,4 +189,6 @@ def error_response(status: int, words: str, date: bytes, *, head: bool = False) 
     lines = b"content-type: text/plain; charset=utf-8\r\n"
     if status == _UPGRADE_REQUIRED:
         lines += b"upgrade: websocket\r\nsec-websocket-version: 13\r\n"
-    return Answer(head=head, old=False, keep=False).begin(status, lines, body, date, whole=True)
+    return ResponseEncoder(head=head, old=False, keep=False).encode_head(
+        status, lines, body, date, whole=True
+    )

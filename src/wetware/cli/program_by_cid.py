@@ -47,11 +47,11 @@ async def find_cache_with_program(cluster: Fleet, cid: Cid) -> BytecodeCache:
         CommandError: no reachable node has the program.
     """
 
-    async def ask(node: RemoteNode) -> BytecodeCache | None:
+    async def query(node: RemoteNode) -> BytecodeCache | None:
         cache = (await node.ask(node.executor.bytecode_cache())).cache
         return cache if (await node.ask(cache.has(cid=cid.binary))).has else None
 
-    found, unreachable = await cluster.ask_all(cluster.rows, ask)
+    found, unreachable = await cluster.query_all(cluster.rows, query)
     for row in (cluster.here, *cluster.rows):
         if cache := found.get(row.peer):
             return cache
@@ -87,7 +87,7 @@ async def fetch(cid: Cid) -> bytes:
 
 def _client_options_from_environment() -> dict[str, Any]:
     """Return the client options as the environment sets them."""
-    from wetware.cli.joining import client_options
+    from wetware.cli.connection_options import client_options
 
     command = click.command("run")(client_options(lambda: None))
     return dict(command.make_context("ww run", []).params)

@@ -26,10 +26,10 @@ if TYPE_CHECKING:
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.services.blobs.core.manifest import Manifest
 
-__all__ = ["BlobCopy"]
+__all__ = ["LocalDownload"]
 
 
-class BlobCopy:
+class LocalDownload:
     """A download in progress.
 
     Args:

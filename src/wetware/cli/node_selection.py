@@ -39,7 +39,7 @@ def choose_nodes(
     from wetware.client.core.placement import least_loaded
     from wetware.client.core.placement import spread as spread_evenly
 
-    rows = cluster.chosen([on] if on is not None else [], where)
+    rows = cluster.select_nodes([on] if on is not None else [], where)
     if not rows:
         raise CommandError("no node of the cluster matches --where", exit_code=ExitCode.USAGE)
     having = [row for row in rows if row.peer in (missing or ())]

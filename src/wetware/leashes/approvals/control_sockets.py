@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. A control socket (a `Door`) is a Unix socket in the runtime directory, which other users cannot enter. A
+1. A control socket is a Unix socket in the runtime directory, which other users cannot enter. A
    user who can enter it could also read the program's memory.
 2. A stale socket is removed by the first client that finds it.
 """
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from wetware.capnp.rpc.vat import Connection
     from wetware.schema.questions_capnp import Questions
 
-__all__ = ["Door", "Doors", "new_control_socket"]
+__all__ = ["ControlConnection", "ControlConnections", "new_control_socket"]
 
 MAX_PROGRAMS: Final = 256
 """The maximum number of programs to connect to."""
@@ -56,7 +56,7 @@ def new_control_socket() -> Iterator[str]:
             (folder / name).unlink(missing_ok=True)
 
 
-class Door:
+class ControlConnection:
     """A connection to the control socket of one program.
 
     Attributes:
@@ -75,12 +75,12 @@ async def _as_awaitable(capability: Questions) -> Questions:
     return capability
 
 
-class Doors:
+class ControlConnections:
     """Connections to all local programs of this user. Use it as an async context manager."""
 
     def __init__(self) -> None:
         self._vat = Vat()
-        self._known: dict[str, Door] = {}
+        self._known: dict[str, ControlConnection] = {}
 
     async def __aenter__(self) -> Self:
         return self
@@ -88,7 +88,7 @@ class Doors:
     async def __aexit__(self, *_error: object) -> None:
         await self._vat.close()
 
-    async def look(self) -> Mapping[str, Door]:
+    async def rescan(self) -> Mapping[str, ControlConnection]:
         """Rescan the control sockets, and return the connections by name."""
         with _folder() as (folder, short):
             paths = {path.stem: path for path in sorted(folder.glob("*.sock"))[:MAX_PROGRAMS]}
@@ -100,7 +100,9 @@ class Doors:
                 if name in self._known:
                     continue
                 try:
-                    self._known[name] = Door(await self._vat.connect_unix(f"{short}/{path.name}"))
+                    self._known[name] = ControlConnection(
+                        await self._vat.connect_unix(f"{short}/{path.name}")
+                    )
                 except BrokenError:  # its program was killed
                     path.unlink(missing_ok=True)
         return dict(self._known)

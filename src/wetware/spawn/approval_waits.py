@@ -18,16 +18,16 @@ if TYPE_CHECKING:
 
     from wetware.base.stopwatch import Stopwatch
 
-__all__ = ["ASKING", "asking_of", "follow"]
+__all__ = ["APPROVAL_NOTIFIER_NAME", "approval_notifier_for", "track_approval_waits"]
 
-ASKING: Final = "ww.asking"
+APPROVAL_NOTIFIER_NAME: Final = "ww.asking"
 """The capability name under which a spawner sends the notifier. The process never receives it."""
 
 
-def asking_of(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
+def approval_notifier_for(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
     """Return the notifier capability for a remote process, or {} if no leash requires approval."""
     watches = deciding(capabilities)
-    return {ASKING: _ApprovalWaitNotifier(watches)} if watches else {}
+    return {APPROVAL_NOTIFIER_NAME: _ApprovalWaitNotifier(watches)} if watches else {}
 
 
 class _ApprovalWaitNotifier(Asking_Server):
@@ -42,7 +42,7 @@ class _ApprovalWaitNotifier(Asking_Server):
         for watch in self._watches:
             watch.watchers.append(changed_event.set)
         try:
-            while any(watch.runs for watch in self._watches) == asked:
+            while any(watch.is_running for watch in self._watches) == asked:
                 changed_event.clear()
                 await changed_event.wait()
         finally:
@@ -51,16 +51,16 @@ class _ApprovalWaitNotifier(Asking_Server):
         return {"asked": not asked}
 
 
-async def follow(asking: Asking, watch: Stopwatch) -> None:
+async def track_approval_waits(asking: Asking, watch: Stopwatch) -> None:
     """Run a local stopwatch whenever the spawner is waiting for approval, until the connection fails."""
     try:
         while True:
-            if (await asking.changed(asked=watch.runs)).asked:
+            if (await asking.changed(asked=watch.is_running)).asked:
                 watch.start()
             else:
                 watch.stop()
     except WetwareError:
         return
     finally:
-        if watch.runs:
+        if watch.is_running:
             watch.stop()

@@ -19,18 +19,18 @@ from worker_capnp import Peer
 from wetware.errors import BrokenError, WetwareError
 from wetware.schema.raft_capnp import Raft
 
-__all__ = ["Colleagues"]
+__all__ = ["PeerWorkers"]
 
 _GRACE_SECONDS: Final = 1.0
-_PAUSE: Final = 0.2
+_RETRY_SECONDS: Final = 0.2
 """Seconds between attempts to reach a worker."""
-_MEETING: Final = 600.0
+_INTRODUCTION_TIMEOUT_SECONDS: Final = 600.0
 """Seconds to wait for the workers to be introduced to each other, which depends on the slowest node."""
-_PARTING: Final = 30.0
+_SHUTDOWN_TIMEOUT_SECONDS: Final = 30.0
 """Seconds to wait for the others to learn that the crawl is complete."""
 
 
-class Colleagues:
+class PeerWorkers:
     """All other workers.
 
     Args:
@@ -65,17 +65,17 @@ class Colleagues:
     async def wait_for_all(self) -> None:
         """Wait until all workers have been introduced."""
         try:
-            async with asyncio.timeout(_MEETING):
+            async with asyncio.timeout(_INTRODUCTION_TIMEOUT_SECONDS):
                 await (self._met_all.wait() if self._next else asyncio.sleep(0))
         except TimeoutError:
             raise BrokenError("the other workers were not introduced to this one") from None
 
-    async def part(self) -> None:
+    async def announce_completion(self) -> None:
         """Notify the others that the crawl is complete, and wait until they know."""
         self.finished.set()
         members = self._frontier.members
         if living := [watch for number, watch in self._watches.items() if members[number].lost_at is None]:
-            await asyncio.wait(living, timeout=_PARTING)
+            await asyncio.wait(living, timeout=_SHUTDOWN_TIMEOUT_SECONDS)
 
     async def _watch(self, number: int, peer: Peer) -> None:
         """Wait until another worker has finished, and report each time that it is lost."""
@@ -83,14 +83,14 @@ class Colleagues:
             with contextlib.suppress(WetwareError):
                 await peer.finished()
                 return
-            if await _answers(peer, _GRACE_SECONDS):
+            if await _is_responsive(peer, _GRACE_SECONDS):
                 continue
             entrusted = [report for _, report in self._entrusted.pop(number, ())]
             if not entrusted:
                 await asyncio.sleep(_GRACE_SECONDS)
             if entrusted or self._frontier.members[number].lost_at is None:
                 self.lost(number, entrusted)
-            await _answers(peer)
+            await _is_responsive(peer)
 
     # --- services between workers ---
     async def raft(self, number: int) -> Raft | None:
@@ -110,7 +110,7 @@ class Colleagues:
                     with contextlib.suppress(WetwareError):
                         await self._peers[number].keep(begun=begun, report=report)
                         return
-            await asyncio.sleep(_PAUSE)
+            await asyncio.sleep(_RETRY_SECONDS)
 
     def keep(self, number: int, begun: int, report: bytes) -> None:
         """Store a backup for a worker that has started `begun` reports, all but the last committed."""
@@ -118,7 +118,7 @@ class Colleagues:
         self._entrusted[number] = [*needed, (begun, report)]
 
 
-async def _answers(peer: Peer, seconds: float | None = None) -> bool:
+async def _is_responsive(peer: Peer, seconds: float | None = None) -> bool:
     """Wait for a worker to respond. Return False on timeout."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
@@ -126,5 +126,5 @@ async def _answers(peer: Peer, seconds: float | None = None) -> bool:
                 with contextlib.suppress(WetwareError):
                     await peer.raft()
                     return True
-                await asyncio.sleep(_PAUSE)
+                await asyncio.sleep(_RETRY_SECONDS)
     return False

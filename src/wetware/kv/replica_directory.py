@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
-__all__ = ["CopyDirectory", "Identity", "new_member_id", "new_store_id", "new_token"]
+__all__ = ["Identity", "ReplicaDirectory", "new_member_id", "new_store_id", "new_token"]
 
 _HEADER: Final = "wetware store 1"
 
@@ -70,7 +70,7 @@ class Identity(NamedTuple):
     replaced: tuple[str, ...] = ()
 
 
-class CopyDirectory:
+class ReplicaDirectory:
     """The files of a node's replica.
 
     Args:
@@ -88,7 +88,7 @@ class CopyDirectory:
         """
         path = self._path / "identity"
         if not path.exists():
-            if (self._path / "log").exists():  # `begin` would delete it
+            if (self._path / "log").exists():  # `create` would delete it
                 raise self._damage_error(f"{path} is missing")
             return None
         try:
@@ -109,9 +109,9 @@ class CopyDirectory:
             "the other nodes; if there are none, restore a backup"
         )
 
-    def begin(self, identity: Identity) -> None:
+    def create(self, identity: Identity) -> None:
         """Create a replica with an empty log. An existing replica is set aside."""
-        self.put_aside()
+        self.move_to_backup()
         private_directory(self._path, variable="--data", readable=False)
         lines = [
             _HEADER,
@@ -122,7 +122,7 @@ class CopyDirectory:
         ]
         write_private(self._path / "identity", "\n".join(lines).encode() + b"\n", replace=False)
 
-    def put_aside(self, reason: str = "") -> str:
+    def move_to_backup(self, reason: str = "") -> str:
         """Move the replica to a backup directory, and return its new path.
 
         If a `reason` is given, the backup is kept permanently. Otherwise the next call overwrites it.
@@ -139,7 +139,7 @@ class CopyDirectory:
         shutil.rmtree(self._path, ignore_errors=True)  # a replica whose creation was interrupted
         return str(before)
 
-    def set_aside(self) -> dict[str, str]:
+    def set_aside_replicas(self) -> dict[str, str]:
         """Return the replicas that were set aside permanently, as a mapping from path to reason."""
         notes = sorted(self._path.parent.glob("store.before*/REASON"))
         return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}
@@ -176,12 +176,12 @@ class CopyDirectory:
         lines = (f"{member} {peer}\n" for member, peer in voters.items())
         write_private(self._path / "inherited", "".join(lines).encode(), replace=True)
 
-    def known(self) -> str:
+    def last_store_id(self) -> str:
         """Return the id of the last store that the node has used; empty if there is none."""
         path = self._path.with_suffix(".known")
         return read_private(path).decode(errors="replace").strip() if path.exists() else ""
 
-    def remember(self, store: str) -> None:
+    def save_store_id(self, store: str) -> None:
         """Record the id of the store that the node uses."""
         private_directory(self._path.parent, variable="--data", readable=False)
         write_private(self._path.with_suffix(".known"), f"{store}\n".encode(), replace=True)
