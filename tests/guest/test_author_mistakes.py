@@ -126,17 +126,9 @@ def test_loading_a_tls_certificate_explains_the_limitation(python):
 
 
 # --- 4: threads and processes of the machine ---
-@pytest.mark.parametrize(
-    "source",
-    [
-        "import threading; threading.Thread(target=print).start()",
-        "from concurrent.futures import ThreadPoolExecutor as P\nP().submit(print)",
-    ],
-)
-def test_starting_a_thread_gets_a_hint(python, source):
-    assert python(source) == (
-        "hint: a guest has one thread: use asyncio, or spawn a process with the executor (--grant executor)"
-    )
+def test_too_many_threads_get_a_hint(python):
+    source = "import threading as t\nwhile True: t.Thread(target=t.Event().wait, daemon=True).start()"
+    assert python(source).endswith("a guest can have at most 512: start fewer threads, or raise --memory")
 
 
 @pytest.mark.parametrize(

@@ -241,24 +241,23 @@ async def test_state_does_not_leak_to_the_next_process(run):
     assert [(await run(source))[1] for _ in range(3)] == ["False\n"] * 3
 
 
-async def test_files_network_threads_and_subprocesses_are_unavailable(run):
+async def test_files_network_and_subprocesses_are_unavailable(run):
     source = """
-        import os, socket, subprocess, threading
+        import os, socket, subprocess
         for what in (
             lambda: open("/etc/passwd"),
             lambda: os.listdir("/home"),
             lambda: socket.socket().connect(("127.0.0.1", 80)),
             lambda: subprocess.run(["true"]),
-            lambda: threading.Thread(target=print).start(),
         ):
             try:
                 what()
-            except (OSError, RuntimeError) as error:
+            except OSError as error:
                 print(type(error).__name__)
     """
     reason, said, _ = await run(source)
     assert reason == Exited(0)
-    assert len(said.splitlines()) == 5
+    assert len(said.splitlines()) == 4
 
 
 # --- asyncio ---

@@ -44,7 +44,7 @@ async def test_stubs_import_and_absent_modules_do_not(run_python):
         ("import mmap; mmap.mmap(-1, 10)", "a guest cannot map files into its memory: read the file"),
         (
             "import multiprocessing; multiprocessing.Lock()",
-            "a guest has no operating-system processes or inter-process locks: use asyncio's locks",
+            "a guest has no operating-system processes or inter-process locks: use threading or queue",
         ),
         ("import termios; termios.tcgetattr(0)", "a guest has no terminal: it reads standard input by lines"),
         (

@@ -14,6 +14,7 @@ class Guest:
 
     def __init__(self):
         self.signals, self.unread, self.gathered = 0, None, None
+        self.threads = None
         self.inputs = {0: SimpleNamespace(available=lambda _fiber: self.unread)}
 
     def interrupt(self):

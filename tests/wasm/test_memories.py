@@ -99,7 +99,9 @@ def test_out_of_bounds_read_traps_with_a_memory_image(tmp_path, monkeypatch):
     (tmp_path / "image").write_bytes(content)
     image, budget = MemoryImage(tmp_path / "image"), SimpleNamespace(memory_bytes=40 * WASM_PAGE)
     program = SimpleNamespace(image_of=lambda _fiber: image, budget=lambda _memory: budget)
-    fiber = SimpleNamespace(program=program, limits=Limits(), for_host=False, take_memory=lambda _size: True)
+    fiber = SimpleNamespace(
+        program=program, limits=Limits(), for_host=False, threads=None, take_memory=lambda _size: True
+    )
     monkeypatch.setitem(CURRENT, get_ident(), fiber)
     engine = Engine(memories=ImageMemories())
     module = engine.compile(

@@ -12,7 +12,7 @@ the process. Invariants:
 
 1. A turn ends when the function waits only for answers, or for timers more than `MIN_SUSPEND_SECONDS` away.
 2. Other waits would not survive the end of the process: calls in progress, connections, files in granted
-   directories, and `connect` blocks. Then the snippet returns after `patience` seconds with the
+   directories, `connect` blocks, and threads. Then the snippet returns after `patience` seconds with the
    waiting lines, and the function keeps running between snippets.
 3. The event loop's clock advances while the session is saved.
 4. A snippet cannot return during `time.sleep`, so that call first reports its line to the host.
@@ -27,13 +27,14 @@ import contextlib
 import inspect
 import linecache
 import sys
+import threading
 import time
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
-from wetware.guest import display, host, moving
+from wetware.guest import display, host, moving, threads
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.session import uses_host
 
@@ -166,7 +167,7 @@ class _Function:
             "asks": {number: [wait.to, wait.what] for number, wait in self._waits.items()},
             "approvals": [number for number, wait in self._waits.items() if wait.approval],
             "rests": self._can_suspend(),
-            "stays": list(self._suspend_blockers or ())[:MAX_REPORTED_LINES],
+            "stays": [*_thread_blockers(), *(self._suspend_blockers or ())][:MAX_REPORTED_LINES],
             "lines": _lines(asyncio.all_tasks(self._loop) - {asyncio.current_task(self._loop)}),
         }
 
@@ -177,21 +178,28 @@ class _Function:
     def _on_idle(self) -> bool:
         """End the turn if the function can be suspended. Return True if the turn was ended.
 
-        The event loop calls this when it is idle.
+        The event loop calls this when it is idle. It also returns True after ending idle pool workers.
         """
         if self._can_suspend():
             self._end()
             return True
-        return False
+        # The loop then polls without blocking, runs any results of the workers, and calls this again.
+        return threads.are_running() and self._waits_long() and threads.end_idle_workers()
+
+    def _waits_long(self) -> bool:
+        """Return whether the function waits only for answers, and for timers that are not due soon."""
+        due = self._next_timer_time()
+        return not (
+            self.task.done()
+            or self._loop.asks_host
+            or self._loop._ready  # type: ignore[attr-defined]  # noqa: SLF001 - a thread may have just added to it
+            or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS)
+        )
 
     def _can_suspend(self) -> bool:
         """Return whether everything that the function waits for survives in a saved session."""
-        due = self._next_timer_time()
-        if (
-            self.task.done()
-            or self._loop.asks_host
-            or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS)
-        ):
+        # In this order, because a thread can schedule a callback and end between the two checks.
+        if threads.are_running() or not self._waits_long():
             return False
         if (
             self._suspend_blockers is None
@@ -218,6 +226,14 @@ class _Function:
             self._loop.time = lambda: time.monotonic() + ahead  # type: ignore[method-assign]
 
 
+def _thread_blockers() -> list[str]:
+    """Describe the threads that keep the function from being suspended."""
+    if not threads.are_running():
+        return []
+    names = threads.running_names()
+    return [f"the thread {name}" for name in names] if names or threading.active_count() > 1 else ["a thread"]
+
+
 def _lines(tasks: set[asyncio.Task[Any]]) -> list[str]:
     """Return the source lines at which the tasks wait, oldest task first."""
     found = (
@@ -231,7 +247,7 @@ _real_sleep: Final = time.sleep
 
 def _sleep(seconds: Any, /) -> None:
     """Replace `time.sleep`: report the calling line to the host, then block."""
-    if seconds > MIN_SUSPEND_SECONDS:
+    if seconds > MIN_SUSPEND_SECONDS and threads.is_main():
         host.print_bytes(2, f"{SLEEP_MARKER}{_text_of(sys._getframe(1))}\n".encode())  # noqa: SLF001 - as `inspect` does
     _real_sleep(seconds)
 

@@ -32,9 +32,18 @@ if TYPE_CHECKING:
         def disown(self) -> None: ...
         def disk_space(self, path: str) -> str: ...
 
+    class _Threads:
+        def yield_turn(self) -> None: ...
+        def wake_loop(self, thread: int) -> None: ...
+        def run_alone(self, alone: bool) -> None: ...
+        def count(self) -> int: ...
+        def describe(self, names: str) -> None: ...
+
     _host = _Host()
+    _threads = _Threads()
 else:
     from wit_world.imports import host as _host
+    from wit_world.imports import threads as _threads
 
 __all__ = [
     "CHANNEL",
@@ -50,6 +59,7 @@ __all__ = [
     "WRITABLE",
     "changed_files",
     "code",
+    "describe_threads",
     "disk_space",
     "disown",
     "end",
@@ -64,9 +74,13 @@ __all__ = [
     "read",
     "read_input",
     "read_request",
+    "run_alone",
     "serve",
+    "thread_count",
     "wait",
+    "wake_loop",
     "write",
+    "yield_turn",
 ]
 
 STDIN: Final = 0
@@ -214,3 +228,28 @@ def disk_space(path: str) -> list[int] | None:
 def disown() -> None:
     """Make the C library forget the handles that it inherited from a snapshot, without closing them."""
     _host.disown()
+
+
+def yield_turn() -> None:
+    """Let all other threads that can run go first."""
+    _threads.yield_turn()
+
+
+def wake_loop(thread: int) -> None:
+    """End the current or next `wait`, `exchange` or `serve` of the thread with this identifier."""
+    _threads.wake_loop(thread)
+
+
+def run_alone(*, alone: bool) -> None:
+    """Set whether other threads run only while the calling thread waits for a lock."""
+    _threads.run_alone(alone)
+
+
+def thread_count() -> int:
+    """Return the number of threads besides the main thread, including those that are starting or ending."""
+    return _threads.count()
+
+
+def describe_threads(names: str) -> None:
+    """Give the host the names of the running threads, for the error that refuses a snapshot."""
+    _threads.describe(names.encode(errors="replace").decode())

@@ -17,6 +17,7 @@ from wetware.base import plain_data
 from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.errors import LocalError
+from wetware.guest.relay import RELAYS
 from wetware.schema.host_object_capnp import HostObject
 
 if TYPE_CHECKING:
@@ -71,6 +72,8 @@ async def found(what: object) -> object:
 
 
 async def _call(what: ObjectClient | GrantedObject, method: str, /, *args: object, **named: object) -> Any:
+    if RELAYS and RELAYS[0].is_needed():
+        return RELAYS[0].run(_call(what, method, *args, **named))
     arguments = plain_data.encode([args, named])
     client: Any = await found(what)
     try:

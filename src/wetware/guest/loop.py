@@ -2,8 +2,8 @@
 
 Invariants:
 
-1. A guest has one thread, so only timers, the channel to the host, sockets and standard input wake the loop.
-   `run_in_executor` and `asyncio.to_thread` call their function synchronously.
+1. Timers, the channel to the host, sockets, standard input and other threads wake the loop.
+   `asyncio.to_thread` calls its function synchronously, unless the program has an executor or threads.
 2. A host call costs as much as a loop iteration, so they are avoided. The clock is read only if there is a
    timer. While callbacks are ready and there is nothing to write, the host is polled only every
    `MAX_ITERATIONS_WITHOUT_POLL` iterations.
@@ -24,11 +24,12 @@ import contextvars
 import selectors
 import signal
 from collections.abc import Callable, Collection, Mapping
+from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.pending import set_shortcut
 from wetware.errors import LocalError
-from wetware.guest import host
+from wetware.guest import host, threads
 from wetware.guest.sockets import Sockets
 
 if TYPE_CHECKING:
@@ -285,6 +286,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def wait_here(self, answer: Answer) -> None:
         """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""
+        if self._thread_id != get_ident():  # type: ignore[attr-defined]  # private to asyncio
+            return
         step: Any = self._step
         task: Any = asyncio.current_task(self)
         # Only in this task's own step: blocking in the step of a task that started it eagerly would stall
@@ -320,11 +323,14 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     # --- iterations
     def run_forever(self) -> None:
-        set_shortcut(self.wait_here)
+        is_main = threads.is_main()  # there is one shortcut for the whole process
+        if is_main:
+            set_shortcut(self.wait_here)
         try:
             super().run_forever()
         finally:
-            set_shortcut(None)
+            if is_main:
+                set_shortcut(None)
             if self._host.link is not None:
                 self._host.link.flush()  # no poll follows that would write it
 
@@ -358,7 +364,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
                 handle._run()  # noqa: SLF001 - as above
         self._step = None
 
-    # The self-pipe lets other threads wake a loop, but a guest has no other threads.
+    # Other threads wake the loop through the host, so it needs no self-pipe.
     def _make_self_pipe(self) -> None:
         self._ssock = self._csock = None
         self._internal_fds = 1
@@ -367,7 +373,9 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._internal_fds = 0
 
     def _write_to_self(self) -> None:
-        pass
+        thread = self._thread_id  # type: ignore[attr-defined]  # private to asyncio
+        if thread is not None and thread != get_ident():
+            host.wake_loop(thread)
 
     # Signals never come from outside, but a program can raise one itself.
     def add_signal_handler(self, sig: int, callback: Callable[..., Any], *args: Any) -> None:  # type: ignore[override]  # generic in both
@@ -383,9 +391,19 @@ class GuestLoop(asyncio.SelectorEventLoop):
         signal.signal(sig, signal.default_int_handler if sig == signal.SIGINT else signal.SIG_DFL)
         return True
 
+    @property
+    def uses_threads(self) -> bool:
+        """Whether blocking calls run in threads by default.
+
+        Calling them synchronously is faster, and keeps the session saveable. But it would deadlock if such a
+        call waits for a thread that needs the loop.
+        """
+        return self._default_executor is not None or threads.are_running()
+
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
-        """Call the function synchronously, because a guest has no other threads."""
-        del executor
+        """Run the function in the executor. Without one, call it synchronously unless `uses_threads`."""
+        if executor is not None or self.uses_threads:
+            return super().run_in_executor(executor, func, *args)
         answer = self.create_future()
         try:
             answer.set_result(func(*args))

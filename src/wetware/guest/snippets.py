@@ -32,9 +32,10 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.errors import LocalError
-from wetware.guest import display, host, moving
+from wetware.guest import display, host, moving, threads
 from wetware.guest.interruption import Interruption
 from wetware.guest.plain_values import to_plain
+from wetware.guest.relay import RELAYS, Relay
 from wetware.guest.runner import preload
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, open_output
@@ -52,6 +53,7 @@ __all__ = ["main"]
 _VALUE: Final = "__value__"
 _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _AWAITS_FLAG: Final = inspect.CO_COROUTINE
+_asyncio_run: Final = asyncio.run
 _MAX_REPR: Final = 10_000
 _BYTES_PER_ITEM: Final = 8
 """The estimated size of one array element when it is encoded as plain data."""
@@ -70,12 +72,15 @@ class _SnippetRunner:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._context = contextvars.copy_context()
         self._interruption = Interruption()
+        self._relay = Relay(self._open_loop)
 
     def install(self) -> None:
         """Patch asyncio to use one shared event loop, and `os._exit` to send a reply first."""
+        RELAYS[:] = [self._relay]
         real_exit = os._exit
 
         def reply_and_exit(status: int) -> None:
+            threads.pause_others()
             self.reply({}, flush=False)
             real_exit(status)
 
@@ -180,7 +185,8 @@ class _SnippetRunner:
         """Return the shared event loop, creating it if necessary."""
         if self._loop is None or self._loop.is_closed():
             self._loop = asyncio.new_event_loop()
-            asyncio.set_event_loop(self._loop)
+            if threads.is_main():
+                asyncio.set_event_loop(self._loop)
         return self._loop
 
     def create_task(self, work: Coroutine[Any, Any, Any], **options: Any) -> asyncio.Task[Any]:
@@ -188,7 +194,7 @@ class _SnippetRunner:
 
         The task runs whenever a later snippet awaits.
         """
-        loop = self._open_loop() if self.persistent else asyncio.get_running_loop()
+        loop = self._open_loop() if self.persistent and threads.is_main() else asyncio.get_running_loop()
         return loop.create_task(work, **options)
 
     def run_coroutine(
@@ -198,13 +204,26 @@ class _SnippetRunner:
         others: set[asyncio.Task[Any]] | None = None,
         *,
         keep_tasks: bool = False,
-        **_options: object,
+        **options: Any,
     ) -> Any:
         """Run a coroutine on the shared event loop. This replaces `asyncio.run`, which would close the loop.
 
         Afterwards, all tasks not in `others` are cancelled. With `keep_tasks`, that happens only if the
-        coroutine was interrupted.
+        coroutine was interrupted. Other threads get loops of their own.
         """
+        if not threads.is_main():
+            return _asyncio_run(work, **options)
+        with self._relay.lock:
+            return self._run_on_shared_loop(work, context, others, keep_tasks=keep_tasks)
+
+    def _run_on_shared_loop(
+        self,
+        work: Coroutine[Any, Any, Any],
+        context: contextvars.Context | None,
+        others: set[asyncio.Task[Any]] | None,
+        *,
+        keep_tasks: bool,
+    ) -> Any:
         loop, running = self._open_loop(), asyncio._get_running_loop()  # noqa: SLF001 - as asyncio.run does
         if running is not None and (running is not loop or loop.is_running()):
             work.close()
@@ -227,7 +246,7 @@ class _SnippetRunner:
         finally:
             self._interruption.unwatch(loop)
             if not keep_tasks:
-                _cancel_and_wait(loop, asyncio.all_tasks(loop) - others)
+                _cancel_and_wait(loop, asyncio.all_tasks(loop) - others - self._relay.tasks)
             asyncio._set_running_loop(running)  # noqa: SLF001 - as above
 
     def resume(self, first: dict[str, Any]) -> None:
@@ -250,11 +269,13 @@ class _SnippetRunner:
         if "token" in request:
             self.resume(request)
         elif "rest" in request:
+            threads.prepare_snapshot()
             flush_files()
             moving.note()
         if "source" not in request:  # for example, an interrupt that arrived too late
             return
         open_output()
+        threads.resume_others()
         sys.stdin = io.TextIOWrapper(io.BytesIO(request.get("stdin", b"")), encoding="utf-8")
         left: SystemExit | None = None
         try:
@@ -265,6 +286,7 @@ class _SnippetRunner:
             self.end()
             self.reply({})
             raise left
+        threads.pause_others(last_turn=True)
         flush_files()
         self.reply(reply)
         _write_all(2, self._token.encode())

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
+    from wetware.wasm.threads import Threads
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
 
@@ -60,6 +61,7 @@ class Caller(Waker, Protocol):
         network: The network that the guest's sockets reach.
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
         handles: A component's resource table.
+        threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
         keep: The program's per-process state: linkers, or a call's arguments.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
         memory_bytes, max_memory: The total size of its memories, and the limit on that, in bytes.
@@ -90,6 +92,7 @@ class Caller(Waker, Protocol):
     network: Network | None
     interrupt: Callable[[], None] | None
     handles: Any
+    threads: Threads | None
     keep: Any
     on_rest: IdleCallback | None
     for_host: bool
@@ -123,6 +126,9 @@ class Caller(Waker, Protocol):
 
     def wake_at(self, deadline: int) -> None:
         """Schedule a wake-up at a `time.monotonic_ns` time."""
+
+    def use_threads(self) -> Threads:
+        """Return the scheduler of the process's threads, creating it on first use."""
 
     def run_loop_callbacks(self) -> bool:
         """Run the `call_on_loop` callbacks if on the event loop's thread. Return True if any ran.

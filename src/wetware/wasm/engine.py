@@ -204,7 +204,7 @@ class Engine:
             capi.config_parallel_compilation(config, False)
         capi.config_wasm_threads(config, False)
         capi.config_wasm_gc(config, False)  # the GC heap would escape every memory limit
-        # Processes run concurrently on separate fibers; there is no concurrency inside a process.
+        # Processes run concurrently on separate fibers; there is no concurrency inside a store.
         # With this option on, every host call that borrows two resources (splice, link) would fail.
         capi.config_concurrency_support(config, False)
         capi.config_memory_creator(config, self.memories.address)

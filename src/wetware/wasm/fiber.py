@@ -10,6 +10,7 @@ Invariants:
 3. Once `ending` is set, no further attempt is made, so no more host calls take effect.
 4. Only what the program imports is set up: wasmtime's WASI state exists only for its native functions.
 5. The native block holds every out-pointer for the lifetime of the store.
+6. A Python process with threads has a store for each, and `threads.py` polls them instead of `advance`.
 """
 
 from __future__ import annotations
@@ -25,7 +26,9 @@ from wetware.wasm import capi
 from wetware.wasm.gathered_output import BufferedGuestOutput, Watch
 from wetware.wasm.hostcall import CURRENT, PENDING, Fault
 from wetware.wasm.limits import Limits
+from wetware.wasm.slices import BLOCKED, ENDED, SPENT
 from wetware.wasm.streams.channel import Listener
+from wetware.wasm.threads import Threads
 from wetware.wasm.traps import trap_reason
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import ROUTED
@@ -47,10 +50,6 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi2.network import Network
 
 __all__ = ["BLOCKED", "ENDED", "SPENT", "Fiber"]
-
-ENDED: Final = 0
-SPENT: Final = 1
-BLOCKED: Final = 2
 
 SHORT_WRITES_BEFORE_BUFFERING: Final = 4
 """The number of short writes after which a process buffers its output. Quiet programs rarely write more."""
@@ -119,34 +118,15 @@ class Fiber:
     """
 
     __slots__ = (
-        *("_emptied", "_loop_thread", "_native", "_phase", "_reader", "_scheduler", "arguments"),
-        *("armed", "attempt", "base", "block", "budgets", "called_from_runner", "clock_base", "committed"),
-        *(
-            "context",
-            "continuation",
-            "counted",
-            "cpu_ns",
-            "deferred_channel",
-            "deadline",
-            "ending",
-            "expires",
-        ),
-        *(
-            "future",
-            "for_host",
-            "handles",
-            "host_ns",
-            "inputs",
-            "keep",
-            "limits",
-            "memory_bytes",
-            "max_memory",
-        ),
-        *("moving_to_loop", "network", "nonblocking", "ns_per_response", "output_used", "outputs", "over"),
-        *("owner", "program", "reason", "recount_at", "refused_memory"),
-        *("reserved", "results", "short_slices", "size", "state", "store", "streams", "suspended"),
-        *("application", "output_watch", "gathered", "unchanged", "waiting_for", "wanted", "wasi", "woken"),
-        *("interrupt", "on_rest", "short_writes", "stacks", "yield_now"),
+        *("_emptied", "_loop_thread", "_native", "_phase", "_reader", "_scheduler", "application"),
+        *("arguments", "armed", "attempt", "base", "block", "budgets", "called_from_runner", "clock_base"),
+        *("committed", "context", "continuation", "counted", "cpu_ns", "deadline", "deferred_channel"),
+        *("ending", "expires", "for_host", "future", "gathered", "handles", "host_ns", "inputs", "interrupt"),
+        *("keep", "limits", "max_memory", "memory_bytes", "moving_to_loop", "network", "nonblocking"),
+        *("ns_per_response", "on_rest", "output_used", "output_watch", "outputs", "over", "owner", "program"),
+        *("reason", "recount_at", "refused_memory", "reserved", "results", "short_slices", "short_writes"),
+        *("size", "state", "store", "streams", "suspended", "threads", "unchanged", "waiting_for", "wanted"),
+        *("stacks", "wasi", "woken", "yield_now"),
     )
 
     def __init__(
@@ -220,6 +200,7 @@ class Fiber:
         self.short_writes = 0
         self.interrupt: Callable[[], None] | None = None
         self.on_rest: IdleCallback | None = None
+        self.threads: Threads | None = None
         self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
 
     def adopt(
@@ -303,16 +284,25 @@ class Fiber:
     def interrupted(self) -> bool:
         """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted.
 
-        Does nothing unless the guest has enabled interrupts.
+        Does nothing unless the guest has enabled interrupts. Only the main thread is interrupted.
         """
         if self.interrupt is None or self.inputs[0].available(self) is None:
             return False
         self.interrupt()
-        return True
+        return self.threads is None or self.threads.current is self.threads.main
 
     def wake_at(self, deadline: int) -> None:
         """Schedule a wake-up at a `time.monotonic_ns` time."""
-        self._scheduler.clock.wake_at(self, deadline)
+        if self.threads is None:
+            self._scheduler.clock.wake_at(self, deadline)
+        else:
+            self.threads.current.deadline = deadline
+
+    def use_threads(self) -> Threads:
+        """Return the scheduler of the process's threads, creating it on first use."""
+        if self.threads is None:
+            self.threads = Threads(self, self._scheduler.clock.wake_at)
+        return self.threads
 
     def pend(self) -> None:
         """Mark the host call that was just recorded as pending."""
@@ -349,8 +339,9 @@ class Fiber:
         return self._emptied - emptied
 
     # --- lifecycle ---
-    def _create(self) -> None:
-        program, limits = self.program, self.limits
+    def new_store(self, table_cap: int) -> None:
+        """Create a store and its native block. Each of its tables may have `table_cap` elements."""
+        program = self.program
         self._native = native = _Block()
         self.block = block = ctypes.addressof(native)
         self.continuation = block + _CONTINUATION
@@ -361,12 +352,21 @@ class Fiber:
         # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
         capi.context_set_epoch_deadline(context, 1)
         capi.context_epoch_yield_and_update(context, 1)
-        budget = program.budget(limits.memory)
+        capi.store_limiter(store, -1, table_cap, *program.counts)  # `take_memory` limits memories
+
+    def out_pointers(self) -> tuple[int, int]:
+        """Return the addresses of the store's instance and of the error of its future."""
+        return self.block + _INSTANCE, self.block + _ERROR
+
+    def _create(self) -> None:
+        program = self.program
+        budget = program.budget(self.limits.memory)
         self.max_memory = budget.memory_bytes
         table_cap = budget.table_elements
         if program.routed(self):
             table_cap = max(table_cap, len(ROUTED))  # its trampolines have a table of their own
-        capi.store_limiter(store, -1, table_cap, *program.counts)  # `take_memory` limits memories
+        self.new_store(table_cap)
+        block = self.block
         if self.wasi is not None:
             self.clock_base = time.monotonic_ns()
         program.prepare(self)
@@ -383,6 +383,8 @@ class Fiber:
                 self._create()
             elif self.interrupt is not None:
                 self.interrupted()
+            if self.threads is not None:
+                return self.threads.advance(until)
             while True:
                 attempt = self.attempt
                 if attempt is not None:
@@ -397,6 +399,8 @@ class Fiber:
                         self.reason = end.reason
                         return ENDED
                     if errno is None:
+                        if self.threads is not None:  # this call has created them
+                            return self.threads.advance(until)
                         # The host may be able to respond immediately. Otherwise each response would cost an
                         # iteration of the event loop.
                         if self.run_loop_callbacks() and self.woken:
@@ -410,7 +414,7 @@ class Fiber:
                     if time.monotonic_ns() > until:
                         return SPENT
                 if capi.call_future_poll(self.future):
-                    if self._next_phase():
+                    if self.next_phase():
                         return ENDED
                 elif self.attempt is None:
                     return SPENT
@@ -423,13 +427,17 @@ class Fiber:
             if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
                 self.over = self.stacks.charge(self) or self.over
 
-    def _next_phase(self) -> bool:
-        """Collect the finished future's result, and start the next phase. Return True after the last."""
+    def finish_future(self) -> ExitReason | None:
+        """Delete the finished future. Return its trap or error as an exit reason, if it failed."""
         capi.call_future_delete(self.future)
         self.future = 0
         trap, error = struct.unpack_from("<QQ", self._native, _TRAP)
-        if trap or error:
-            self.reason = trap_reason(trap, error)
+        return trap_reason(trap, error) if trap or error else None
+
+    def next_phase(self) -> bool:
+        """Collect the finished future's result, and start the next phase. Return True after the last."""
+        if (failure := self.finish_future()) is not None:
+            self.reason = failure
             return True
         block = self.block
         phase, self._phase = self._phase, self._phase + 1
@@ -460,6 +468,9 @@ class Fiber:
 
         Returns the final exit reason, which may name a limit that caused the exit.
         """
+        if self.threads is not None:  # before the main thread's store, which owns their memory
+            self.threads.close()
+            self.threads = None
         if self.future:  # before the store, which the future borrows from
             capi.call_future_delete(self.future)
             self.future = 0

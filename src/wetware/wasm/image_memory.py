@@ -171,8 +171,13 @@ class _Memory:
             self.accessible = wanted
         self.size = size
 
+    @property
+    def address_space(self) -> int:
+        """The size of the reserved address range, including the guard pages."""
+        return self.room + self._guard_bytes
+
     def unmap(self) -> None:
-        unmap(self.address, self.room + self._guard_bytes)
+        unmap(self.address, self.address_space)
 
     def reset(self, pages: WrittenPages) -> bool:
         """Restore the memory to its image. Return False if that is not possible."""
@@ -277,6 +282,18 @@ class ImageMemories(Memories):
     def _memory_of(self, fiber: object) -> _Memory | None:
         """Return a fiber's memory, if it started from an image."""
         return next((each for each in list(self._used) if each.owner is fiber), None)
+
+    memory_of = _memory_of
+
+    def share(self, fiber: Any, size: int, address_space: int) -> _Memory | None:
+        """See `Memories.share`. Raises `OSError` if the request is large, but not for the shared memory."""
+        if not is_guest_memory(size):
+            return None
+        memory: _Memory = fiber.threads.memory
+        # Compiled code relies on both the declared minimum and the guard pages that it has requested.
+        if not fiber.threads.claim_memory() or size > memory.size or address_space > memory.address_space:
+            raise OSError(errno.EINVAL, "a thread can only use the memory of its process")
+        return memory
 
     def address_of(self, fiber: object) -> int:
         """Return the fixed address of a fiber's memory, or 0 if it did not start from an image."""

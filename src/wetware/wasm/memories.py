@@ -14,6 +14,9 @@ Invariants:
 3. No exception may escape an engine callback: a failure becomes a refusal.
 4. Memories are zeroed and reused by later processes. A new mapping, with a fault for every page touched,
    would take 10 to 50 % of a short process's run time.
+5. The threads of a Python process share one memory, which the main thread's store owns (`threads.py`).
+   wasmtime assumes that a store owns its memories. Sharing is safe because the stores never run concurrently,
+   that memory neither moves nor shrinks, and no store is told a size above the real one.
 """
 
 from __future__ import annotations
@@ -214,6 +217,9 @@ class Memories:
 
     def __init__(self) -> None:
         self._live_memories: dict[int, Any] = {}
+        self._known_sizes: dict[int, int] = {}  # the size that each memory has for its store
+        self._borrowed: set[int] = set()  # the memories that belong to another store
+        self._of_threads: set[int] = set()  # the memories that are freed before their process ends
         self._lock = threading.Lock()
         self._pool: dict[int, list[Memory]] = {}  # zeroed memories, by size
         self._numbers = itertools.count(1)
@@ -238,6 +244,9 @@ class Memories:
                     del self._pool[size]
                 return memory
         return Memory(size, reserved, guard)
+
+    def share(self, _fiber: Any, _size: int, _address_space: int) -> Any:
+        """Return the shared memory if that is what a thread's store requests, or else None."""
 
     def give_back(self, memory: Any) -> None:
         """Take back a memory whose store is deleted, and pool or unmap it."""
@@ -281,13 +290,24 @@ class Memories:
             guard = _size.from_address(request + _GUARD).value
             fiber: Any = CURRENT.get(get_ident())
             owner = None if fiber is None or fiber.for_host else fiber
-            memory = self.make(owner, size, reserved, guard)
-            if owner is not None and not owner.take_memory(memory.size):
-                self.give_back(memory)
-                return refusal("cannot allocate memory: the memory limit is reached")
-            memory.owner = owner
             number = next(self._numbers)
-            self._live_memories[number] = memory
+            threads = None if owner is None else owner.threads
+            in_thread = threads is not None and threads.current is not threads.main
+            memory = self.share(owner, size, reserved + guard) if in_thread else None
+            if memory is not None:
+                self._borrowed.add(number)
+            else:
+                memory = self.make(owner, size, reserved, guard)
+                if memory.size < size:  # compiled code does not check accesses below the declared minimum
+                    self.give_back(memory)
+                    return refusal("cannot allocate memory: its image is smaller than its declared minimum")
+                if owner is not None and not owner.take_memory(memory.size):
+                    self.give_back(memory)
+                    return refusal("cannot allocate memory: the memory limit is reached")
+                memory.owner = owner
+                if in_thread:
+                    self._of_threads.add(number)
+            self._live_memories[number], self._known_sizes[number] = memory, memory.size
             ctypes.memmove(out, struct.pack("Q", number) + self._functions, 32)
         except BaseException as error:  # noqa: BLE001 - invariant 3
             return refusal(f"cannot allocate memory: {error}")
@@ -295,7 +315,7 @@ class Memories:
 
     def _get(self, number: int, size: int, room: int) -> int:
         memory = self._live_memories[number]
-        _size.from_address(size).value = memory.size
+        _size.from_address(size).value = self._known_sizes[number]
         _size.from_address(room).value = memory.room
         address: int = memory.address
         return address
@@ -304,6 +324,9 @@ class Memories:
         try:
             memory = self._live_memories[number]
             owner, more = memory.owner, size - memory.size
+            if more <= 0:  # another thread's store has already grown it
+                self._known_sizes[number] = size
+                return 0
             counted = owner is not None and not owner.for_host
             if counted and not owner.take_memory(more):
                 return refusal("cannot allocate memory: the memory limit is reached")
@@ -314,11 +337,19 @@ class Memories:
                     owner.take_memory(-more)
                     owner.refused_memory = True
                 raise
+            self._known_sizes[number] = size
         except BaseException as error:  # noqa: BLE001 - invariant 3
             return refusal(f"cannot allocate memory: {error}")
         return 0
 
     def _end(self, number: int) -> None:
         memory = self._live_memories.pop(number)
+        del self._known_sizes[number]
+        if number in self._borrowed:
+            self._borrowed.remove(number)
+            return
+        if number in self._of_threads:
+            self._of_threads.remove(number)
+            memory.owner.take_memory(-memory.size)
         memory.owner = None
         self.give_back(memory)

@@ -11,7 +11,7 @@ from collections import deque
 sys.modules["wit_world"] = types.ModuleType("wit_world")  # stubs the host interface of guests
 sys.modules["wit_world.imports"] = types.ModuleType("wit_world.imports")
 sys.modules["wit_world"].imports = sys.modules["wit_world.imports"]
-sys.modules["wit_world.imports"].host = types.SimpleNamespace()
+sys.modules["wit_world.imports"].host = sys.modules["wit_world.imports"].threads = types.SimpleNamespace()
 
 from uvicorn.protocols.http import httptools_impl  # noqa: E402 - those above stand in for the host
 

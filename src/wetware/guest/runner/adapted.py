@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 from typing import TYPE_CHECKING, Any, Final
 
@@ -12,27 +13,33 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["ADAPTED"]
+__all__ = ["ADAPTED", "ADAPTED_STANDARD"]
 
 
 def _run_synchronously(module: ModuleType) -> None:
-    """Make `anyio.to_thread.run_sync` call its function synchronously, like `asyncio.to_thread`."""
+    """Make `anyio.to_thread.run_sync` call its function synchronously if `asyncio.to_thread` does."""
+    in_thread = module.AsyncIOBackend.run_sync_in_worker_thread.__func__
 
     async def run_sync(
-        _backend: object,
+        backend: object,
         func: Callable[..., Any],
         args: tuple[Any, ...],
         /,
-        *_more: object,
-        **_options: object,
+        *more: object,
+        **options: object,
     ) -> Any:
+        if getattr(asyncio.get_running_loop(), "uses_threads", False):
+            return await in_thread(backend, func, args, *more, **options)
         return contextvars.copy_context().run(func, *args)
 
     module.AsyncIOBackend.run_sync_in_worker_thread = classmethod(run_sync)
 
 
 def _run_on_join(name: str) -> Callable[[ModuleType], None]:
-    """Return a patch that makes a progress display thread run once, when it is joined."""
+    """Return a patch that makes a progress display thread run once, when it is joined.
+
+    A real thread would prevent saving the session while the display is open.
+    """
 
     def adapt(module: ModuleType) -> None:
         thread: Any = getattr(module, name, None)
@@ -44,7 +51,7 @@ def _run_on_join(name: str) -> Callable[[ModuleType], None]:
 
 
 def _without_monitor(module: ModuleType) -> None:
-    """Disable tqdm's monitor thread: tqdm warns if it cannot start it."""
+    """Disable tqdm's monitor thread: it never ends, and would prevent saving the session."""
     module.tqdm.monitor_interval = 0
 
 
@@ -68,6 +75,26 @@ def _without_fault_handler(module: ModuleType) -> None:
     for hook in ("configure", "unconfigure", "enter_pdb", "exception_interact"):
         vars(module).pop(f"pytest_{hook}", None)
 
+
+def _pool_on_threads(module: ModuleType) -> None:
+    """Make `multiprocessing.Pool` run on threads."""
+    from wetware.guest.pools import adapt_pool
+
+    adapt_pool(module)
+
+
+def _executor_on_threads(module: ModuleType) -> None:
+    """Replace `ProcessPoolExecutor` by one that runs on threads."""
+    from wetware.guest.pools import ProcessPoolExecutor
+
+    vars(module)["ProcessPoolExecutor"] = ProcessPoolExecutor
+
+
+ADAPTED_STANDARD: Final = {
+    "concurrent.futures.process": _executor_on_threads,
+    "multiprocessing.pool": _pool_on_threads,
+}
+"""The patch for each module of the standard library, by name."""
 
 ADAPTED: Final = {
     "_pytest.capture": _capture_in_python,

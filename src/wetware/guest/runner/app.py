@@ -150,7 +150,7 @@ from wetware.guest.runner import (  # noqa: E402
     preload,
     time_format,
 )
-from wetware.guest.runner.adapted import ADAPTED  # noqa: E402
+from wetware.guest.runner.adapted import ADAPTED, ADAPTED_STANDARD  # noqa: E402
 from wetware.guest.runner.ending import end_program  # noqa: E402
 from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
@@ -168,6 +168,7 @@ key_derivation.install()
 os_functions.install()
 time_format.install()
 SNAPSHOT_IMPORTER.adapted.update(os_functions.ADAPTED)
+SNAPSHOT_IMPORTER.adapted.update(ADAPTED_STANDARD)
 
 
 class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
@@ -363,6 +364,10 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
     def go_on(self) -> tuple[int, bool] | None:
         """Handle the next request on standard input in an idle interpreter. Returns the same as `run`."""
         return _outcome(wetware.guest.snippets.go_on)
+
+    def run_thread(self, _thread: int) -> None:
+        """Fail. The builder requires this method, but the export is linked to the module of threads."""
+        raise RuntimeError("this interpreter was built without threads")
 
 
 def _run_main(loader: _ProgramImporter, program: list[ModuleType], serve: str) -> bool:

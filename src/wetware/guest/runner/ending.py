@@ -15,7 +15,7 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any, Final
 
-from wetware.guest import host
+from wetware.guest import host, threads
 
 __all__ = ["end_program", "flush_files"]
 
@@ -24,13 +24,16 @@ _HANDLERS: Final = len(logging._handlerList)  # type: ignore[attr-defined]  # no
 
 
 def end_program() -> None:
-    """Run the program's `atexit` functions, and destroy its modules' objects, starting with `__main__`.
+    """Wait for the program's threads, run its `atexit` functions, and destroy its modules' objects.
 
-    The caller must hold no references to them. Objects in the interpreter's snapshot are not destroyed.
+    `__main__` goes first. The caller must hold no references to the objects. Objects in the interpreter's
+    snapshot are not destroyed.
     """
+    threads.join_all()
     atexit._run_exitfuncs()  # noqa: SLF001 - the interpreter itself does not end here
     if len(logging._handlerList) > _HANDLERS:  # type: ignore[attr-defined]  # noqa: SLF001 - as above
         logging.shutdown()
+    threads.pause_others()  # daemon threads must not see their modules and files disappear
     if sys.modules.pop("__main__", None) is None:  # already finalized
         return
     objects = gc.get_objects()

@@ -65,10 +65,13 @@ _NETWORK: _HintByAudience = {
     "agent": "snippets can connect only to granted hosts, and cannot listen: `ww mcp --http HOST` "
     "gives them HTTP, `ww mcp --connect HOST:PORT` any other connection",
 }
+_THREAD_LIMITS = "each thread needs about 1 MiB of the memory limit, and a guest can have at most 512"
 _THREAD: _HintByAudience = {
-    "shell": "a guest has one thread: use asyncio, or spawn a process with the executor (--grant executor)",
-    "python": "a guest has one thread: use asyncio, or spawn a process with the executor (executor=True)",
-    **dict.fromkeys(("snippet", "agent"), "there is one thread: use asyncio"),
+    "shell": f"{_THREAD_LIMITS}: start fewer threads, or raise --memory",
+    **dict.fromkeys(
+        ("python", "snippet"), f"{_THREAD_LIMITS}: start fewer threads, or raise Limits(memory=…)"
+    ),
+    "agent": f"{_THREAD_LIMITS}: start fewer threads, or use a ThreadPoolExecutor",
 }
 _SIGNAL: _HintByAudience = {
     "shell": "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "

@@ -38,7 +38,8 @@ class _Output(io.FileIO):
     def write(self, content: Any, /) -> int:
         if self.closed:
             raise ValueError("write to closed file")
-        size, used, number = len(content), _header[0], self.fileno()
+        # `used` is read last: threads can switch after any call, and the other stream shares the buffer.
+        size, number, used = len(content), self.fileno(), _header[0]
         end = used + size
         if end > _CAPACITY_BYTES or not _header[1] >> number & 1 or (used and _header[2] != number):
             return host.print_bytes(number, memoryview(content).cast("B"))

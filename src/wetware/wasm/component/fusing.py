@@ -29,6 +29,7 @@ from wetware.wasm.component.index_spaces import (
     UnknownDefinitionError,
     section,
 )
+from wetware.wasm.component.pthreads import GilLayout, add_threads
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, view_of
 from wetware.wasm.loading.merging import Item, Part, Shared, UnmergeableError, merge
@@ -95,19 +96,20 @@ class _Definitions(IndexSpaces):
         return (self.core_tables, self.core_memories, self.core_globals)[sort - 1][index]
 
 
-def fuse(source: bytes, shared: Shared | None = None) -> bytes:
+def fuse(source: bytes, shared: Shared | None = None, gil: GilLayout | None = None) -> bytes:
     """Merge a component's linked core modules. Return it unchanged if that is not possible.
 
-    `shared` is filled in for modules that are linked later.
+    `shared` is filled in for modules that are linked later. With `gil`, an interpreter gets threads.
     """
     try:
-        return _ComponentMerger(view_of(source), shared).run()
+        return _ComponentMerger(view_of(source), shared, gil).run()
     except (UnmergeableError, UnknownDefinitionError, WetwareError, LookupError, ValueError):
         return source
 
 
 class _ComponentMerger:
-    def __init__(self, data: Buffer, shared: Shared | None) -> None:
+    def __init__(self, data: Buffer, shared: Shared | None, gil: GilLayout | None) -> None:
+        self.gil = gil
         self.data = data
         self.shared = shared
         self.all = _Definitions(data)
@@ -216,6 +218,8 @@ class _ComponentMerger:
             found = all_.item(sort, index)
             if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
                 self.exports[f"{sort}:{index}"] = Item(self.merged[found.instance], found.name)
+        if self.gil is not None:
+            add_threads(parts, self.exports, self.gil)
         return merge(parts, self.exports, self.shared)
 
     def _source(self, instance: int) -> Buffer:

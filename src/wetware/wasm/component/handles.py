@@ -3,7 +3,8 @@
 Invariants:
 
 1. A component refers to a resource by a number that it was given, and the engine rejects any other number.
-   Each number maps to one object here.
+   Each number maps to one object here. An interpreter with threads passes these numbers directly
+   (`numbered_handles.py`), so `checked` verifies each number and its type instead.
 2. A process holds at most `MAX_HANDLES` resources. One more ends it with `limit(handles)`.
 3. A component drops a resource while its own code is running. So the number is only recorded, and the object
    is closed at the next host call, or at exit.
@@ -14,7 +15,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.process.reasons import Limit
+from wetware.process.reasons import Limit, Trapped
 from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 __all__ = ["MAX_HANDLES", "Handles"]
 
 MAX_HANDLES: Final = 10_000
+MAX_NUMBER: Final = (1 << 28) - 1
+"""The largest handle in the component model. Guests use 0 and negative numbers to mean no handle."""
 
 
 class Handles:
@@ -35,15 +38,18 @@ class Handles:
         files: The file store of the granted directories; None if there are none.
         tree: The process's in-memory files; None until it first accesses a file.
         changed_content: The content of the tree's changed files, while the process is printing it.
+        numbered: Whether the guest passes plain numbers instead of the engine's handles.
     """
 
-    __slots__ = ("_dropped", "_next", "_objects", "changed_content", "files", "tree")
+    __slots__ = ("_dropped", "_next", "_objects", "_types", "changed_content", "files", "numbered", "tree")
 
     def __init__(self, files: FileStore | None = None) -> None:
         self.files = files
         self.tree: FileTree | None = None
         self.changed_content = b""
+        self.numbered = False
         self._objects: dict[int, Any] = {}
+        self._types: dict[int, int] = {}  # of the numbers that the guest may use, if `numbered`
         self._next = 1
         self._dropped: list[int] = []
 
@@ -54,11 +60,31 @@ class Handles:
             if len(self._objects) >= MAX_HANDLES:
                 raise EndOfProcess(Limit("handles", MAX_HANDLES + 1, MAX_HANDLES))
         number = self._next
-        self._next = number + 1 & 0xFFFF_FFFF
+        self._next = number % MAX_NUMBER + 1
         while self._next in self._objects:
-            self._next = self._next + 1 & 0xFFFF_FFFF
+            self._next = self._next % MAX_NUMBER + 1
         self._objects[number] = resource
         return number
+
+    def add_numbered(self, resource: Any, kind: int) -> int:
+        """Like `add`, for a number that the guest receives directly. `kind` is its resource type."""
+        number = self.add(resource)
+        self._types[number] = kind
+        return number
+
+    def checked(self, number: Any, kind: int) -> Any:
+        """Return the object for a number from the guest. Raises `EndOfProcess` unless it has this type."""
+        if type(number) is not int or self._types.get(number) != kind:
+            raise EndOfProcess(
+                Trapped("the program used a handle that is unknown, closed or of another type")
+            )
+        return self._objects[number]
+
+    def drop_numbered(self, number: int) -> None:
+        """Like `drop`, for a number from the guest. Raises `EndOfProcess` if the guest does not hold it."""
+        if self._types.pop(number, None) is None:
+            raise EndOfProcess(Trapped("the program closed a handle that is unknown or already closed"))
+        self._dropped.append(number)
 
     @property
     def given(self) -> bool:
@@ -94,6 +120,7 @@ class Handles:
         for resource in self._objects.values():
             _close(resource)
         self._objects.clear()
+        self._types.clear()
         if self.files is not None:
             self.files.release()
         if self.tree is not None:  # this object may outlive the run, and must not keep the files alive

@@ -11,6 +11,8 @@ Invariants:
    suspending the fiber. No attempt is made for a process that has been asked to end.
 5. A `QuickFunction` runs entirely inside the callback. It must only read a number and have no side effects,
    because a process that has been asked to end can still call it.
+6. The engine does not know the type of a host function, and accepts whichever type the component declares. So
+   a result is written only if that type has one.
 """
 
 from __future__ import annotations
@@ -21,14 +23,16 @@ from collections.abc import Callable
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.process.reasons import Trapped
 from wetware.wasm import capi
-from wetware.wasm.component.values import Parameters, Shape, decode, put_text, text
+from wetware.wasm.component.values import WRONG_TYPE_MESSAGE, Parameters, Shape, decode, put_text, text
 from wetware.wasm.hostcall import CURRENT, raising
+from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["BLOCKED", "ComponentFunction", "QuickFunction", "destructor"]
+__all__ = ["BLOCKED", "ComponentFunction", "HandleParameters", "QuickFunction", "destructor"]
 
 
 class _Blocked:
@@ -38,6 +42,9 @@ class _Blocked:
 BLOCKED: Final = _Blocked()
 
 _DONE: Final = 0
+
+HandleParameters = tuple[tuple[int, int], ...]
+"""The position and resource type of each parameter that is a handle, or a list of handles."""
 
 
 class ComponentFunction:
@@ -52,7 +59,7 @@ class ComponentFunction:
         cut: Computes the result from the arguments if an interrupted process would block.
     """
 
-    __slots__ = ("_again", "_attempt", "_callback", "_cut", "_result")
+    __slots__ = ("_again", "_attempt", "_callbacks", "_cut", "_inline", "_result", "_takes")
 
     def __init__(
         self,
@@ -68,14 +75,26 @@ class ComponentFunction:
         self._cut = cut
         self._again = again or attempt
         self._result = result
-        self._callback = capi.COMPONENT_CALLBACK(self._make_callback(takes, inline=inline))
+        self._takes = takes
+        self._inline = inline
+        self._callbacks: dict[HandleParameters, Any] = {}
 
-    def define(self, instance: int, name: bytes) -> None:
-        """Add the function to an instance of a linker, which must not outlive this object."""
-        callback = ctypes.cast(self._callback, ctypes.c_void_p).value or 0
+    def define(self, instance: int, name: bytes, numbered: HandleParameters = ()) -> None:
+        """Add the function to an instance of a linker, which must not outlive this object.
+
+        `numbered` lists the handles that the component passes as plain numbers.
+        """
+        made = self._callbacks.get(numbered)
+        if made is None:  # `setdefault`, so that a callback that another thread has defined stays alive
+            made = self._callbacks.setdefault(
+                numbered, capi.COMPONENT_CALLBACK(self._make_callback(numbered))
+            )
+        callback = ctypes.cast(made, ctypes.c_void_p).value or 0
         capi.check(capi.component_linker_instance_add_func_async(instance, name, len(name), callback, 0, 0))
 
-    def _make_callback(self, takes: Parameters | None, *, inline: bool) -> Callable[..., None]:
+    def _make_callback(self, numbered: HandleParameters) -> Callable[..., None]:
+        takes = None if self._takes is None else self._takes.decoder(numbered=bool(numbered))
+        inline, has_result = self._inline, self._result is not None
         begin, size = self._begin, capi.COMPONENT_VAL_SIZE
         current, ident, memmove = CURRENT, get_ident, ctypes.memmove
 
@@ -86,7 +105,7 @@ class ComponentFunction:
             arguments: int,
             count: int,
             results: int,
-            _result_count: int,
+            result_count: int,
             _error: int,
             continuation: int,
         ) -> None:
@@ -99,10 +118,17 @@ class ComponentFunction:
                 caller.results = 0
                 if caller.gathered is not None:
                     caller.gathered.stop()
+                if has_result and not result_count:
+                    caller.attempt = raising(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
+                    return
                 if takes is None:
                     values = [decode(arguments + i * size, caller, context) for i in range(count)]
                 else:
-                    values = takes(arguments, caller, context)
+                    values = takes(arguments, count, caller, context)
+                for at, kind in numbered:
+                    given, checked = values[at], caller.handles.checked
+                    is_list = isinstance(given, list | bytes)  # an empty list is decoded as bytes
+                    values[at] = [checked(each, kind) for each in given] if is_list else checked(given, kind)
                 caller.arguments = (context, results, values)
                 caller.attempt = begin
                 if inline and caller.ending is None and begin(caller, context, results, values) is not None:
@@ -152,8 +178,10 @@ class QuickFunction:
         zero = result(0, nothing, 0)
 
         def callback(
-            _env: int, context: int, _type: int, _arguments: int, _count: int, results: int, _results: int
+            _env: int, context: int, _type: int, _arguments: int, _count: int, results: int, wanted: int
         ) -> int:
+            if not wanted:  # invariant 6
+                return 0
             try:
                 caller = current[ident()]
                 memmove(results, result(number(caller), caller, context), size)
@@ -163,7 +191,7 @@ class QuickFunction:
 
         self._callback = capi.COMPONENT_QUICK_CALLBACK(callback)
 
-    def define(self, instance: int, name: bytes) -> None:
+    def define(self, instance: int, name: bytes, _numbered: HandleParameters = ()) -> None:
         """Add the function to an instance of a linker, which must not outlive this object."""
         callback = ctypes.cast(self._callback, ctypes.c_void_p).value or 0
         capi.check(capi.component_linker_instance_add_func(instance, name, len(name), callback, 0, 0))

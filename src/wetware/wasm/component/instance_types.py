@@ -15,7 +15,7 @@ from wetware.wasm.component.index_spaces import UnknownDefinitionError
 from wetware.wasm.component.reader import MAX_NAME_BYTES, read_description, read_name
 from wetware.wasm.loading.binary import Cursor
 
-__all__ = ["PRIMITIVES", "InstanceType", "Type", "ValueType", "read_types"]
+__all__ = ["PRIMITIVES", "InstanceType", "Type", "ValueType", "read_type", "read_types"]
 
 _NAMES: Final = "string char f64 f32 u64 s64 u32 s32 u16 s16 u8 s8 bool"
 PRIMITIVES: Final = dict(enumerate(_NAMES.split(), start=0x73))
@@ -50,7 +50,7 @@ class InstanceType:
     def _declaration(self, cursor: Cursor) -> None:
         kind = cursor.byte()
         if kind == 1:
-            self.types.append(_read_type(cursor))
+            self.types.append(read_type(cursor))
         elif kind == 2:
             if (cursor.byte(), cursor.byte()) != (3, 2):  # anything but a type of the enclosing component
                 raise UnknownDefinitionError
@@ -75,10 +75,11 @@ class InstanceType:
 
 def read_types(cursor: Cursor) -> list[Type | InstanceType]:
     """Read the types of a section."""
-    return [_read_type(cursor, top=True) for _ in range(cursor.unsigned())]
+    return [read_type(cursor, top=True) for _ in range(cursor.unsigned())]
 
 
-def _read_type(cursor: Cursor, *, top: bool = False) -> Any:
+def read_type(cursor: Cursor, *, top: bool = False) -> Any:
+    """Read one type. Instance types are supported only at the `top` level of a section."""
     kind = cursor.byte()
     if kind in PRIMITIVES:
         return (PRIMITIVES[kind],)

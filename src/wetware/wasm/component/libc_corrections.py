@@ -27,6 +27,7 @@ __all__ = [
     "DISOWN",
     "FORGET",
     "LIBC_MODULE_NAMES",
+    "OWN_NETWORK_GLOBAL",
     "RESET_PREOPENS",
     "WRAPPED_FUNCTIONS",
     "corrections",
@@ -43,6 +44,8 @@ DISOWN: Final = "disown"
 DROP: Final = "[resource-drop]"
 """The name prefix of the host functions that drop resources."""
 NETWORK: Final = "instance-network"
+OWN_NETWORK_GLOBAL: Final = "ww:network"
+"""The export with this instance's network handle, or -1. A thread drops its handle when it ends."""
 NETWORK_PARAMETER_INDEX: Final = {
     "[method]tcp-socket.start-bind": 1,
     "[method]tcp-socket.start-connect": 1,
@@ -145,10 +148,10 @@ _MODULE: Final = f"""
             (i32.store (call $errno) (i32.const {_IO_ERROR}))))))))
       (local.get $written))"""
 
-_OWN_NETWORK: Final = """
-    (global $own_network (mut i32) (i32.const -1))
+_OWN_NETWORK: Final = f"""
+    (global $own_network (export "{OWN_NETWORK_GLOBAL}") (mut i32) (i32.const -1))
     (func $network (result i32)
-      (if (i32.lt_s (global.get $own_network) (i32.const 0)) (then (global.set $own_network {})))
+      (if (i32.lt_s (global.get $own_network) (i32.const 0)) (then (global.set $own_network {{}})))
       (global.get $own_network))"""
 
 

@@ -21,9 +21,18 @@ from wetware.wasm import capi
 from wetware.wasm.component.handles import Handles
 from wetware.wasm.component.hostcall import ComponentFunction, destructor
 from wetware.wasm.wasi2.file_store import FileStores
-from wetware.wasm.wasi2.interfaces import INTERFACES, NATIVE, RESOURCES, base_name
+from wetware.wasm.wasi2.interfaces import (
+    INTERFACES,
+    NATIVE,
+    RESOURCES,
+    THREADS_INTERFACE,
+    base_name,
+    handle_parameters,
+    numbered_name,
+)
 from wetware.wasm.wasi2.io import trap
 from wetware.wasm.wasi2.resources import NEVER
+from wetware.wasm.wasi2.threads import THREADS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -47,17 +56,19 @@ class WrongWorldError(LocalError):
     """The component is not a command, because it does not export the interface that starts it."""
 
 
-def check_component(info: ComponentInfo, *, runs: str = RUN) -> list[LocalError]:
+def check_component(info: ComponentInfo, *, runs: str = RUN, threads: bool = False) -> list[LocalError]:
     """Return all reasons why a component cannot run here, or an empty list.
 
     Args:
         info: The component's declarations.
         runs: The interface that the component must export.
+        threads: Whether it may import `THREADS_INTERFACE`, as interpreters do.
     """
+    provided = {*INTERFACES, *([THREADS_INTERFACE] if threads else [])}
     problems: list[LocalError] = [
         UnknownInterfaceError(_missing_import_message(name, kind))
         for name, kind in info.imports.items()
-        if kind != "type" and (kind != "instance" or base_name(name) not in INTERFACES)
+        if kind != "type" and (kind != "instance" or base_name(name) not in provided)
     ]
     if not any(base_name(name) == runs for name in info.exports):
         shown = ", ".join(list(info.exports)[:_MAX_LISTED_EXPORTS]) or "nothing"
@@ -116,14 +127,28 @@ class ComponentLinkage:
                 self._files = FileStores(self._for_files)
             return self._files
 
+    def has_threads(self, component: int) -> bool:
+        """Return whether a component imports `THREADS_INTERFACE`, and so passes its handles as numbers."""
+        kind = capi.component_type(component)
+        try:
+            imports = self._items(kind, capi.component_type_import_count, capi.component_type_import_nth)
+            return THREADS_INTERFACE in [name for name, _ in imports]
+        finally:
+            capi.component_type_delete(kind)
+
     def linker(
-        self, component: int, *, native: bool, modules: Mapping[str, Module] = MappingProxyType({})
+        self,
+        component: int,
+        *,
+        native: bool,
+        modules: Mapping[str, Module] = MappingProxyType({}),
+        numbered: bool = False,
     ) -> int:
         """Create a linker for a component's imports. The caller must delete it.
 
         `modules` are the core modules that the component imports, by name. With `native`, the linker also has
         the `NATIVE` interfaces. The engine aborts the OS process if a store without WASI state calls one of
-        those.
+        those. `numbered` says whether the component passes its handles as numbers.
         """
         linker = capi.component_linker_new(self.engine.address)
         if native:
@@ -142,7 +167,7 @@ class ComponentLinkage:
                 kind, capi.component_type_import_count, capi.component_type_import_nth
             ):
                 if item.raw[0] == capi.COMPONENT_ITEM_INSTANCE:
-                    self._define_interface(root, name, _pointer(item))
+                    self._define_interface(root, name, _pointer(item), numbered=numbered)
         finally:
             capi.component_linker_instance_delete(root)
             capi.component_type_delete(kind)
@@ -167,10 +192,12 @@ class ComponentLinkage:
                 capi.component_item_delete(ctypes.addressof(item))
                 capi.component_extern_delete(extern.value)
 
-    def _define_interface(self, root: int, interface: str, kind: int) -> None:
-        functions = INTERFACES[base_name(interface)]
+    def _define_interface(self, root: int, interface: str, kind: int, *, numbered: bool) -> None:
+        base = base_name(interface)
+        functions = THREADS if interface == THREADS_INTERFACE else INTERFACES[base]
         if functions is NATIVE:
             return
+        names = {numbered_name(name) if numbered else name: name for name in functions}
         out = ctypes.c_size_t()
         encoded = interface.encode()
         capi.check(
@@ -191,9 +218,11 @@ class ComponentLinkage:
                     )
                     capi.component_resource_type_delete(resource)
                     capi.check(error)
+                elif item.raw[0] == capi.COMPONENT_ITEM_FUNC and name in names:
+                    handles = handle_parameters(base, names[name]) if numbered else ()
+                    functions[names[name]].define(instance, encoded, handles)
                 elif item.raw[0] == capi.COMPONENT_ITEM_FUNC:
-                    function = functions.get(name) or self._unreachable_function(f"{interface}.{name}")
-                    function.define(instance, encoded)
+                    self._unreachable_function(f"{interface}.{name}").define(instance, encoded)
         finally:
             capi.component_linker_instance_delete(instance)
 

@@ -21,7 +21,7 @@ from __future__ import annotations
 import ctypes
 import struct
 from collections.abc import Callable, Collection, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
 __all__ = [
+    "WRONG_TYPE_MESSAGE",
+    "Decoder",
     "Parameters",
     "Shape",
     "boolean",
@@ -63,8 +65,10 @@ MAX_ITEMS: Final = 10_000
 Shape = Callable[[Any, "Caller", int], bytes]
 """A function that encodes a value, given the value, the process, and the context of its store."""
 
-Parameters = Callable[[int, "Caller", int], list[Any]]
-"""A function that decodes a call's parameters, given their address, the process, and its store's context."""
+Decoder = Callable[[int, int, "Caller", int], list[Any]]
+"""A function that decodes a call's arguments, given their address and count, the process, and its context."""
+
+WRONG_TYPE_MESSAGE: Final = "the component imports a host function with the wrong type"
 
 # wasmtime_component_valkind_t
 _BOOL, _S8, _U8, _S16, _U16, _S32, _U32, _S64, _U64, _F32, _F64, _CHAR = range(12)
@@ -90,12 +94,13 @@ _PAIR: Final = struct.Struct("<8xQQ8x")  # size and address of a vector
 _TRIPLE: Final = struct.Struct("<8xQQQ")  # a name's size and address, a value's address
 _NAME: Final = struct.Struct("<QQ")
 _PARAMETERS: Final = {
-    "u32": _NUMBER[_U32],
-    "u64": _NUMBER[_U64],
-    "s64": _NUMBER[_S64],
-    "string": _PAIR,
-    "text": _PAIR,
-    "resource": struct.Struct("<8xQ16x"),
+    "bool": (_BOOL, _NUMBER[_BOOL]),
+    "u32": (_U32, _NUMBER[_U32]),
+    "u64": (_U64, _NUMBER[_U64]),
+    "s64": (_S64, _NUMBER[_S64]),
+    "string": (_STRING, _PAIR),
+    "text": (_STRING, _PAIR),
+    "resource": (_RESOURCE, struct.Struct("<8xQ16x")),
 }
 
 _VECTOR: Final = struct.Struct("<B7xQQ8x")
@@ -156,28 +161,43 @@ def decode(address: int, caller: Caller, context: int) -> Any:
     raise ValueError(f"host functions do not support values of kind {kind}")
 
 
+class Parameters(NamedTuple):
+    """The kinds of a host function's parameters, so that they can be decoded in one step."""
+
+    kinds: tuple[str, ...]
+
+    def decoder(self, *, numbered: bool) -> Decoder:
+        """Return the decoder. With `numbered`, a resource is a number, and is left as that."""
+        kinds = ["u32" if numbered and kind == "resource" else kind for kind in self.kinds]
+        layout = struct.Struct("<" + "".join([_PARAMETERS[kind][1].format[1:] for kind in kinds]))
+        tags = bytes([_PARAMETERS[kind][0] for kind in kinds])
+        size, unpack, string_at = layout.size, layout.unpack, ctypes.string_at
+        texts = [(at, kind == "text") for at, kind in enumerate(kinds) if kind in {"string", "text"}]
+        resources = [at for at, kind in enumerate(kinds) if kind == "resource"]
+
+        def take(address: int, count: int, caller: Caller, context: int) -> list[Any]:
+            # A component declares the types of its imports itself. Without this check, it could pass a number
+            # where a string is expected, and the host would read from that address.
+            if count != len(tags) or (raw := string_at(address, size))[::_SIZE] != tags:
+                raise EndOfProcess(Trapped(WRONG_TYPE_MESSAGE))
+            values: list[Any] = list(unpack(raw))
+            for at, is_raw in texts:  # replace the text's size and address by the text
+                length = values[at]
+                content = string_at(values[at + 1], length) if length else b""
+                values[at : at + 2] = [content if is_raw else content.decode()]
+            for at in resources:
+                values[at] = caller.handles.get(_representation(values[at], context))
+            return values
+
+        return take
+
+
 def parameters(*kinds: str) -> Parameters:
-    """Return a function that decodes parameters of these kinds in one step.
+    """Describe the parameters of a host function.
 
-    The kinds are "u32", "u64", "s64", "string", "resource", and "text" for a string's UTF-8 bytes. The
-    values' own kind tags are ignored, because the function's type determines them.
+    The kinds are "bool", "u32", "u64", "s64", "string", "resource", and "text" for a string's UTF-8 bytes.
     """
-    layout = struct.Struct("<" + "".join([_PARAMETERS[kind].format[1:] for kind in kinds]))
-    size, unpack, string_at = layout.size, layout.unpack, ctypes.string_at
-    texts = [(at, kind == "text") for at, kind in enumerate(kinds) if kind in {"string", "text"}]
-    resources = [at for at, kind in enumerate(kinds) if kind == "resource"]
-
-    def take(address: int, caller: Caller, context: int) -> list[Any]:
-        values: list[Any] = list(unpack(string_at(address, size)))
-        for at, raw in texts:  # replace the text's size and address by the text
-            length = values[at]
-            content = string_at(values[at + 1], length) if length else b""
-            values[at : at + 2] = [content if raw else content.decode()]
-        for at in resources:
-            values[at] = caller.handles.get(_representation(values[at], context))
-        return values
-
-    return take
+    return Parameters(kinds)
 
 
 def _name(raw: bytes) -> str:
@@ -367,6 +387,8 @@ def own(resource: int) -> Shape:
     """Return a shape that passes a host object to the guest as a new owned resource of the given type."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
+        if caller.handles.numbered:
+            return u32(caller.handles.add_numbered(value, resource), caller, context)
         representation = caller.handles.add(value)
         host = capi.component_resource_host_new(True, representation, resource)
         resource_any = ctypes.c_size_t()

@@ -69,7 +69,7 @@ class GuestWatch:
 
 
 class Slices:
-    """Time slices for a Python guest that can be interrupted through stdin, or that buffers its output.
+    """Time slices for a Python guest that can be interrupted, buffers its output, or has threads.
 
     This is for native code with epochs, which the watch thread advances.
 
@@ -90,7 +90,8 @@ class Slices:
 
     def begin(self) -> None:
         """Record that the guest has started computing."""
-        if self._fiber.interrupt is not None or self._fiber.gathered is not None:
+        fiber = self._fiber
+        if fiber.interrupt is not None or fiber.gathered is not None or fiber.threads is not None:
             self.start_watching()
 
     def end(self) -> None:
@@ -139,6 +140,9 @@ class Signals(Slices):
             interrupt = self._fiber.interrupt
             if self._is_computing and interrupt is not None and (self._stdin_ready or self._poller.poll(0)):
                 interrupt()
+            threads = self._fiber.threads
+            if self._is_computing and threads is not None and threads.count:
+                threads.request_yield()
         gathered = self._fiber.gathered
         if gathered is not None:
             gathered.show(last=last)

@@ -21,7 +21,7 @@ from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.linux import memfd_create, seal_size
 from wetware.wasm.memory_image import MemoryImage, Part, Run, overlay_runs
 from wetware.wasm.python import session_format as layout
-from wetware.wasm.python.resumed import ResumedProgram, State, files_of
+from wetware.wasm.python.resumed import ResumedProgram, State, check_no_threads, files_of
 from wetware.wasm.written_pages import PAGE, HeldFile
 
 if TYPE_CHECKING:
@@ -57,6 +57,7 @@ class SnapshotWriter:
 
 def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
     """Write a guest's snapshot, and return the sizes of its pages, its description and its files."""
+    check_no_threads(fiber)
     program: Any = fiber.program
     size, runs = program.engine.memories.write_changes(fiber, file)
     pages = sum(count for _, count in runs)

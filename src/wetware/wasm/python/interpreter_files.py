@@ -20,6 +20,8 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import BrokenError, LocalError
 from wetware.wasm.component.fusing import fuse
 from wetware.wasm.component.image import without_data
+from wetware.wasm.component.numbered_handles import number_handles
+from wetware.wasm.component.pthreads import GilLayout
 from wetware.wasm.component.quick_calls import quicken
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.image_memory import MemoryImage
@@ -32,7 +34,7 @@ from wetware.wasm.loading.merging import Shared
 from wetware.wasm.loading.types import MemoryType, TableType
 from wetware.wasm.python.c_stack import with_growing_stack
 from wetware.wasm.python.immortal import make_immortal
-from wetware.wasm.python.landmarks import Landmarks, find_landmarks
+from wetware.wasm.python.landmarks import Landmarks, find_gil, find_landmarks
 from wetware.wasm.written_pages import HeldFile
 
 if TYPE_CHECKING:
@@ -97,7 +99,8 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
         raise BrokenError("componentize-py has built a Python whose memory is laid out in an unknown way")
     make_immortal(content)
     shared = Shared()
-    source = quicken(with_growing_stack(fuse(code, shared)))
+    fused = fuse(code, shared, GilLayout(*find_gil(content)))
+    source = number_handles(quicken(with_growing_stack(fused)))
     if optimize is not None:
         source = optimize(source)
     keep(path.with_suffix(".image"), content)

@@ -22,11 +22,12 @@ import re
 import struct
 from typing import Final, NamedTuple
 
-__all__ = ["Landmarks", "find_landmarks"]
+__all__ = ["Landmarks", "find_gil", "find_landmarks"]
 
 _COOKIE: Final = b"xdebugpy"
 _OFFSETS: Final = struct.Struct("<94Q")
 _VERSION, _FREE_THREADED, _RUNTIME_SIZE, _INTERPRETERS, _THREADS, _BREAKER = 0, 1, 2, 4, 8, 88
+_GIL, _GIL_LOCKED = 15, 17
 _PYTHON: Final = 0x030E
 _SIGNALS: Final = 65
 _HANDLER: Final = struct.Struct("<iI")
@@ -87,6 +88,14 @@ class Landmarks(NamedTuple):
         word(memory + self.handlers + _HANDLER.size * _SIGNALS + _ANY_PENDING_OFFSET).value = 1
         # Write only one byte: the upper ones hold a version that the running guest may be changing.
         ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING
+
+
+def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
+    """Return the fields of a `GilLayout` for an image in which `find_landmarks` succeeds."""
+    runtime = image.find(_COOKIE)
+    table = _OFFSETS.unpack_from(image, runtime + len(_COOKIE))
+    (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
+    return interpreter + table[_GIL], interpreter + table[_GIL_LOCKED], table[_BREAKER]
 
 
 def find_landmarks(image: bytes | bytearray) -> Landmarks | None:

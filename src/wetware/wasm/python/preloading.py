@@ -132,7 +132,7 @@ class Preloading:
         if "cannot be imported ahead" in said:
             raise LocalError(said.strip())
         if reason == Exited(1):
-            return "its modules keep a stream or the network open"
+            return "its modules keep a stream or the network open, or leave a thread running"
         return "" if reason == Exited(0) else f"the preloading process {reason}"
 
 
@@ -153,7 +153,8 @@ class _PreloaderProgram(PythonProgram):
             return self.begin_call(fiber, instance, error)
         memories = self.engine.memories
         assert memories is not None  # the engine of interpreters has one
-        if not fiber.handles:  # otherwise the image would refer to handles that later processes lack
+        # Otherwise the image would refer to handles or threads that later processes lack.
+        if not fiber.handles and not (fiber.threads is not None and fiber.threads.count):
             memories.write(fiber, self._path)
         return None
 

@@ -24,8 +24,9 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
+from wetware.wasm import capi
 from wetware.wasm.component.program import Call, InstanceProgram
-from wetware.wasm.component.values import decode, encoded_text, list_of, text, tuple_of
+from wetware.wasm.component.values import decode, encoded_text, list_of, text, tuple_of, u32
 from wetware.wasm.image_memory import ESTIMATED_DIRTY_BYTES
 from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN
@@ -66,6 +67,7 @@ _environment = list_of(tuple_of(text, text))
 _LOAD: Final = [b"load"]
 _RUN: Final = [b"run"]
 _GO_ON: Final = [b"go-on"]
+_RUN_THREAD: Final = [b"run-thread"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,6 +199,21 @@ class PythonProgram(InstanceProgram):
         address: int = self.engine.memories.address_of(fiber)
         return address
 
+    # --- a thread: another instance, and a call of `run-thread` (`wasm/threads.py`) ---
+    def begin_thread_instance(self, fiber: Guest, instance: int, error: int) -> int:
+        """Start instantiating the interpreter in a thread's store, and return the future."""
+        capi.check(capi.context_set_wasi(fiber.context, capi.wasi_config_new()))  # for `NATIVE`
+        return super().begin_instance(fiber, instance, 0, error)
+
+    def begin_thread(self, fiber: Guest, identifier: int, instance: int, error: int) -> int:
+        """Start running a thread, and return the future."""
+        fiber.keep = call = Call([u32(identifier, fiber, fiber.context)], returns=False)
+        return call.begin(fiber.context, instance, _RUN_THREAD, error)
+
+    def prepare(self, fiber: Guest) -> None:
+        super().prepare(fiber)
+        fiber.handles.numbered = self.runner.has_threads
+
     # --- a process: an instance; `load`, unless the image was taken after one; and `run` ---
     def begin_instance(self, fiber: Guest, instance: int, _trap: int, error: int) -> int:
         loaded, name = self._loaded, self.name_of(fiber)
@@ -271,7 +288,8 @@ class PythonProgram(InstanceProgram):
         loads = self._loads[name] = self._loads.get(name, 0) + 1
         if loads == LOADS_BEFORE_SNAPSHOT:
             self._loads.clear()
-            if fiber.handles.given:  # the image would refer to resources that later processes lack
+            # The image would refer to resources or threads that later processes lack.
+            if fiber.handles.given or fiber.threads is not None:
                 return
             image = self.engine.memories.copy(fiber).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits

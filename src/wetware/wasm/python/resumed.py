@@ -14,6 +14,7 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from wetware.errors import LocalError
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.session_format import PROTOCOL_VERSION
 
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi2.file_tree import FileTree, Saved
     from wetware.wasm.written_pages import HeldFile
 
-__all__ = ["IdleProcessCapture", "ResumedProgram", "State", "files_of", "take_at_rest"]
+__all__ = ["IdleProcessCapture", "ResumedProgram", "State", "check_no_threads", "files_of", "take_at_rest"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +76,14 @@ def take_at_rest(fiber: Guest, callback: Callable[[IdleProcessCapture | Exceptio
     fiber.on_rest = _Capture(callback)
 
 
+def check_no_threads(fiber: Guest) -> None:
+    """Raise `LocalError` if a process has threads, because a snapshot would lack their native stacks."""
+    threads = fiber.threads
+    if threads is not None and threads.count:
+        names = threads.names or f"{threads.count} without a name"
+        raise LocalError(f"threads are still running ({names}): stop and join them first")
+
+
 def files_of(fiber: Guest) -> tuple[Sequence[Saved], int]:
     """Return a process's in-memory files, and its clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
@@ -91,6 +100,10 @@ class IdleProcessCapture:
     def __init__(self, fiber: Guest) -> None:
         program = fiber.program
         assert isinstance(program, PythonProgram)
+        try:
+            check_no_threads(fiber)
+        except LocalError as error:
+            raise LocalError(f"the session cannot be saved: {error}") from None
         self._program, self._name = program, program.name_of(fiber)
         self._files, self._clock = files_of(fiber)
         self._cpu_ns = fiber.cpu_ns

@@ -103,7 +103,7 @@ _ROOMS: Final = (
 _BUILDER: Final = "componentize-py"
 _SERIES: Final = "0.25"
 _MAX_MESSAGE: Final = 2_000
-_LAYOUT_VERSION: Final = "units-1 immortal-2 network-1 stack-2"
+_LAYOUT_VERSION: Final = "units-1 immortal-2 network-1 stack-2 threads-1"
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []
 """The runners that this process is building."""
@@ -121,11 +121,12 @@ class Runner:
         address: The address of the compiled component.
         linkage: Creates the linker, and the resources of each process.
         linker: The linker that resolves the component's imports.
+        has_threads: Whether it can run threads. Interpreters of older saved sessions cannot.
         modules: The core modules that the component imports, by import name.
         parts: The parts other than the native code.
     """
 
-    __slots__ = ("address", "cid", "component", "linkage", "linker", "modules", "parts")
+    __slots__ = ("address", "cid", "component", "has_threads", "linkage", "linker", "modules", "parts")
 
     def __init__(
         self,
@@ -141,7 +142,10 @@ class Runner:
         self.component = component
         self.modules = modules
         self.linkage = linkage  # keeps alive the callbacks that the linker points to
-        self.linker = linkage.linker(component.address, native=True, modules=modules)
+        self.has_threads = linkage.has_threads(component.address)
+        self.linker = linkage.linker(
+            component.address, native=True, modules=modules, numbered=self.has_threads
+        )
 
     def __del__(self, delete: Callable[[int], int] = capi.component_linker_delete) -> None:
         if getattr(self, "linker", 0):

@@ -66,7 +66,7 @@ def _read(component: HeldFile, image: HeldFile) -> tuple[Cid, Units, Parts]:
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
     try:
         info, units = read_component(source), units_of(source)
-        if problems := check_component(info, runs="go-on"):
+        if problems := check_component(info, runs="go-on", threads=True):
             raise problems[0]
         with mmap.mmap(image.descriptor, 0, access=mmap.ACCESS_READ) as content:
             memory: Any = content  # it supports the interface of bytes

@@ -93,12 +93,17 @@ def ready_events(caller: Caller, interest: int) -> int:
             ready |= WRITABLE
     if interest & SOCKETS and caller.network is not None and caller.network.stirred(caller):
         ready |= SOCKETS
+        if caller.threads is not None:  # the activity is reported once, but may be for another event loop
+            caller.threads.notify()
     return ready
 
 
 def asleep(caller: Caller, timeout: int | None) -> bool:
     """Return whether the fiber must sleep. If so, it will be woken when the timeout expires."""
     if timeout == 0:
+        return False
+    if caller.threads is not None and caller.threads.current.notified:
+        caller.threads.current.notified = False
         return False
     deadlines = caller.waiting_for
     if deadlines is None and timeout is not None:

@@ -9,6 +9,8 @@ Invariants:
 3. Wasmtime provides randomness (`NATIVE`), and writes it directly into the guest's memory. The host
    implements everything else: wasmtime's file functions need wasmtime's streams, and a guest that waits on
    one of those can be neither killed nor paused.
+4. Only Python interpreters may also import `THREADS_INTERFACE`. Those that do pass their resources as plain
+   numbers (`component/numbered_handles.py`), whose types `handle_parameters` states.
 """
 
 from __future__ import annotations
@@ -21,9 +23,20 @@ from wetware.wasm.wasi2 import cli, clocks, filesystem, guest, io, requests, res
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
-    from wetware.wasm.component.hostcall import ComponentFunction, QuickFunction
+    from wetware.wasm.component.hostcall import ComponentFunction, HandleParameters, QuickFunction
 
-__all__ = ["INTERFACES", "NATIVE", "RESOURCES", "base_name", "uses_native"]
+__all__ = [
+    "INTERFACES",
+    "NATIVE",
+    "RESOURCES",
+    "THREADS_INTERFACE",
+    "base_name",
+    "handle_parameters",
+    "numbered_name",
+    "uses_native",
+]
+
+THREADS_INTERFACE: Final = "ww:guest/threads"
 
 _NOTHING: Final[Mapping[str, ComponentFunction | QuickFunction]] = {}
 
@@ -76,6 +89,31 @@ RESOURCES: Final[Mapping[str, int]] = {
 }
 """The resource types of these interfaces, by name. Components cannot obtain any other type."""
 
+HANDLE_PARAMETERS: Final[Mapping[tuple[str, str], HandleParameters]] = {
+    ("wasi:io/poll", "poll"): ((0, resources.POLLABLE),),
+    **{("wasi:io/streams", name): ((0, resources.INPUT_STREAM),) for name in ("ww-read", "ww-blocking-read")},
+    **{
+        ("wasi:io/streams", name): ((0, resources.OUTPUT_STREAM),)
+        for name in ("ww-write", "ww-blocking-write-and-flush")
+    },
+    ("wasi:io/streams", "[method]output-stream.splice"): ((1, resources.INPUT_STREAM),),
+    ("wasi:io/streams", "[method]output-stream.blocking-splice"): ((1, resources.INPUT_STREAM),),
+    **{
+        ("wasi:filesystem/types", name): ((0, resources.DESCRIPTOR),)
+        for name in filesystem.TYPES
+        if name.startswith("ww-")
+    },
+    ("wasi:filesystem/types", "filesystem-error-code"): ((0, resources.ERROR),),
+    ("wasi:filesystem/types", "[method]descriptor.link-at"): ((3, resources.DESCRIPTOR),),
+    ("wasi:filesystem/types", "[method]descriptor.rename-at"): ((2, resources.DESCRIPTOR),),
+    ("wasi:filesystem/types", "[method]descriptor.is-same-object"): ((1, resources.DESCRIPTOR),),
+    ("wasi:sockets/tcp", "[method]tcp-socket.start-bind"): ((1, resources.NETWORK),),
+    ("wasi:sockets/tcp", "[method]tcp-socket.start-connect"): ((1, resources.NETWORK),),
+    ("wasi:sockets/ip-name-lookup", "resolve-addresses"): ((0, resources.NETWORK),),
+}
+"""The parameters that are handles, besides the `self` of methods, by interface and function."""
+
+_METHOD: Final = "[method]"
 _VERSIONED: Final = re.compile(r"(wasi:[a-z0-9-]+/[a-z0-9-]+)@0\.2(?:\.[0-9]+)?")
 
 
@@ -83,6 +121,19 @@ def base_name(name: str) -> str:
     """Strip a supported version from an import or export name, to get its key in `INTERFACES`."""
     match = _VERSIONED.fullmatch(name)
     return match[1] if match else name
+
+
+def handle_parameters(interface: str, function: str) -> HandleParameters:
+    """Return the position and resource type of each handle that a function in `INTERFACES` takes."""
+    others = HANDLE_PARAMETERS.get((interface, function), ())
+    if not function.startswith(_METHOD):
+        return others
+    return (0, RESOURCES[function.removeprefix(_METHOD).partition(".")[0]]), *others
+
+
+def numbered_name(function: str) -> str:
+    """Return the name under which a component with numbered handles imports a function."""
+    return function.replace(_METHOD, "method-").replace(".", "-")
 
 
 def uses_native(imports: Iterable[str]) -> bool:

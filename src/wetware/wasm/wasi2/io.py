@@ -114,6 +114,8 @@ def _wake_at_first_deadline(caller: Caller, pollables: list[Any]) -> None:
     deadlines = [pollable.at for pollable in pollables if type(pollable) is Deadline]
     if deadlines:
         caller.wake_at(min(deadlines))
+        if caller.threads is not None:
+            caller.threads.current.sleeping = len(deadlines) == len(pollables)
 
 
 def _ready(caller: Caller, pollable: Pollable) -> bool:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 __all__ = ["SemLock", "sem_unlink"]
 
-_UNSUPPORTED_MESSAGE = "a guest has no operating-system processes or inter-process locks: use asyncio's locks"
+_UNSUPPORTED_MESSAGE = (
+    "a guest has no operating-system processes or inter-process locks: use threading or queue"
+)
 
 
 class SemLock:

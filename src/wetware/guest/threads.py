@@ -1,0 +1,158 @@
+"""Coordinates a guest's threads with the end of a snippet, the end of the program, and saving a session.
+
+`threading` itself is CPython's own, over the host's threads (`wasm/threads.py`).
+
+Invariants:
+
+1. A process without threads makes no host call here.
+2. While a reply is written, other threads are paused. Their output would otherwise land inside it.
+3. A thread cannot be saved. Idle workers of pools are ended instead, and start again when there is work.
+"""
+
+from __future__ import annotations
+
+import _thread
+import gc
+import sys
+import threading
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.guest import host
+
+if TYPE_CHECKING:
+    from types import CodeType
+
+__all__ = [
+    "are_running",
+    "end_idle_workers",
+    "is_main",
+    "join_all",
+    "pause_others",
+    "prepare_snapshot",
+    "resume_others",
+    "running_names",
+]
+
+MAX_EXIT_TURNS: Final = 10
+"""The maximum number of turns that threads get to leave the host, after their Python code has ended."""
+
+_EXECUTORS: Final = "concurrent.futures.thread"
+_MAIN_IDENT: Final = _thread.get_ident()
+_pauses: Final[list[None]] = []
+"""Has an entry while other threads are paused."""
+
+
+def are_running() -> bool:
+    """Return whether the process has threads besides the main thread."""
+    return _thread._count() > 0  # noqa: SLF001 - unlike `threading`, it includes those of `_thread`
+
+
+def is_main() -> bool:
+    """Return whether the caller runs in the main thread."""
+    return _thread.get_ident() == _MAIN_IDENT
+
+
+def join_all() -> None:
+    """Wait for all threads that are not daemons, as Python does at exit."""
+    if are_running():
+        threading._shutdown()  # type: ignore[attr-defined]  # noqa: SLF001 - the interpreter itself does not end
+
+
+def pause_others(*, last_turn: bool = False) -> None:
+    """Let other threads run only while this one waits for a lock.
+
+    With `last_turn`, they first get one more turn, so that a thread that was just told to stop can end.
+    """
+    if are_running():
+        if last_turn:
+            host.yield_turn()
+        host.run_alone(alone=True)
+        _pauses[:] = [None]
+
+
+def resume_others() -> None:
+    """Undo `pause_others`."""
+    if _pauses:
+        host.run_alone(alone=False)
+        _pauses.clear()
+
+
+def running_names() -> list[str]:
+    """Return the names of the threads that prevent saving the session. Idle workers of pools do not."""
+    return [thread.name for thread, pool in _idle_pools().items() if pool is None]
+
+
+def end_idle_workers() -> bool:
+    """End the workers of all pools, if those are the only threads and are idle. Return True if any ended."""
+    pools = list(_idle_pools().values())
+    if None in pools:
+        return False
+    for pool in dict.fromkeys(pools):
+        pool.end_workers()
+    return bool(pools)
+
+
+def prepare_snapshot() -> None:
+    """End idle workers, and report the remaining threads to the host, which then refuses the snapshot."""
+    if not host.thread_count():
+        return
+    end_idle_workers()
+    names = running_names()
+    host.describe_threads(", ".join(names))
+    if not names and not are_running():
+        resume_others()
+        for _ in range(MAX_EXIT_TURNS):
+            if host.thread_count():
+                host.yield_turn()
+
+
+def _idle_pools() -> dict[threading.Thread, Any]:
+    """Map each other thread to its pool if it is waiting for work, or to None. A pool has `end_workers`."""
+    frames = sys._current_frames()  # noqa: SLF001 - there is no other way
+    # A thread of `_thread` that has called `current_thread` stays listed after its end, but has no frame.
+    others = [each for each in threading.enumerate() if each.ident != _MAIN_IDENT and each.ident in frames]
+    pools = {each: _idle_pool_of(each, frames[each.ident or 0].f_code) for each in others}
+    if pools and None not in pools.values() and _executors_have_work():
+        return {each: None if isinstance(pool, _IdleExecutor) else pool for each, pool in pools.items()}
+    return pools
+
+
+def _idle_pool_of(thread: Any, running: CodeType) -> Any:
+    """Return the pool of a worker that is between two calls, or None. `running` is its innermost code."""
+    target = getattr(thread, "_target", None)
+    pools: Any = sys.modules.get("wetware.guest.pools")
+    if pools is not None and isinstance(workers := getattr(target, "__self__", None), pools.Workers):
+        return workers if workers.is_idle else None
+    executors: Any = sys.modules.get(_EXECUTORS)
+    if executors is None or running is not executors._worker.__code__:  # noqa: SLF001 - it has no API for this
+        return None
+    executor = thread._args[0]()  # noqa: SLF001 - as above
+    return None if executor is None else _IdleExecutor(executor)
+
+
+def _executors_have_work() -> bool:
+    """Return whether any executor has an unfinished call.
+
+    Their queues do not show this: a queue hands a call directly to a waiting worker.
+    """
+    executors: Any = sys.modules.get(_EXECUTORS)
+    if executors is None:
+        return False
+    item = executors._WorkItem  # noqa: SLF001 - as above
+    return any(type(each) is item and not each.future.done() for each in gc.get_referrers(item))
+
+
+class _IdleExecutor:
+    """A `ThreadPoolExecutor` whose workers are all waiting for work."""
+
+    def __init__(self, executor: Any) -> None:
+        self._executor = executor
+
+    def end_workers(self) -> None:
+        """End the workers, and leave the executor as it was before its first call."""
+        state = vars(self._executor)
+        if state["_threads"]:  # there is one of these objects for each worker
+            was_shut_down = state["_shutdown"]
+            sys.modules[_EXECUTORS].ThreadPoolExecutor.shutdown(self._executor)  # not a subclass's method
+            state.update(_shutdown=was_shut_down, _threads=set(), _idle_semaphore=threading.Semaphore(0))
+            state["_work_queue"] = type(state["_work_queue"])()  # the old one holds the request to end

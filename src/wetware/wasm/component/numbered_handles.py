@@ -1,0 +1,144 @@
+"""Rewrites an interpreter's component so that its resource handles are plain numbers.
+
+The engine keeps a table of handles for each instance, but all threads of a process must be able to use its
+files and sockets. So `own` and `borrow` become `u32`, which has the same representation in core code. Methods
+are renamed, because their `self` must be a resource, and `resource.drop` becomes a call of the host.
+
+Invariants:
+
+1. No index in the component changes, and its core modules stay the same.
+2. The host checks each number and its type instead of the engine (`handles.py`). It takes the expected types
+   from its own table (`wasi2/interfaces.py`), never from the component.
+
+Source: see `index_spaces.py`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.errors import BrokenError
+from wetware.wasm.component.index_spaces import ALIAS, CANON, TYPE, Alias, IndexSpaces, section
+from wetware.wasm.component.instance_types import InstanceType, read_type
+from wetware.wasm.component.reader import MAX_NAME_BYTES, read_description, read_name
+from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, view_of
+from wetware.wasm.wasi2.interfaces import (
+    INTERFACES,
+    THREADS_INTERFACE,
+    base_name,
+    handle_parameters,
+    numbered_name,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+__all__ = ["number_handles"]
+
+_OWN, _BORROW, _INSTANCE_TYPE = 0x69, 0x68, 0x42
+_U32: Final = b"\x79"
+_TYPE_DECLARATION, _ALIAS_DECLARATION = 1, 2
+_FUNCTION_EXPORT_ALIAS: Final = b"\1\0"
+_OUTER: Final = 2
+_RESOURCE_DROP: Final = 3
+
+
+def number_handles(component: bytes) -> bytes:
+    """Return the component with numbers for handles. It must import `THREADS_INTERFACE`.
+
+    Raises:
+        BrokenError: The host would not check a handle that the component passes.
+        UnknownDefinitionError, ValueError: The component has an unknown structure.
+    """
+    data = view_of(component)
+    spaces = IndexSpaces(data)
+    _check_parameters(spaces)
+    interface = [each and each[0] for each in spaces.instances].index(THREADS_INTERFACE)
+    drop = b"\1\0" + leb(spaces.functions.index(Alias(interface, "drop-handle"))) + b"\0"
+    rewriters: dict[int, Callable[[Cursor], bytes]] = {
+        TYPE: _type,
+        ALIAS: _alias,
+        CANON: lambda cursor: _canonical_definition(cursor, drop),
+    }
+    pieces: list[Buffer] = [data[:8]]
+    for place in spaces.sections:
+        if place.number in rewriters:
+            cursor = Cursor(data, place.start, place.end, "a section of the component")
+            pieces += section(place.number, _vector(cursor, rewriters[place.number]))
+            cursor.done()
+        else:
+            pieces.append(data[place.begin : place.end])
+    return b"".join(pieces)
+
+
+def _vector(cursor: Cursor, rewrite: Callable[[Cursor], bytes]) -> bytes:
+    count = cursor.unsigned()
+    return leb(count) + b"".join([rewrite(cursor) for _ in range(count)])
+
+
+def _since(cursor: Cursor, start: int) -> bytes:
+    return bytes(cursor.data[start : cursor.pos])
+
+
+def _type(cursor: Cursor) -> bytes:
+    start, kind = cursor.pos, cursor.data[cursor.pos]
+    if kind == _INSTANCE_TYPE:
+        return bytes([cursor.byte()]) + _vector(cursor, _declaration)
+    read_type(cursor)
+    return _U32 if kind in (_OWN, _BORROW) else _since(cursor, start)
+
+
+def _declaration(cursor: Cursor) -> bytes:
+    kind = cursor.byte()
+    if kind == _TYPE_DECLARATION:
+        return bytes([kind]) + _type(cursor)
+    if kind == _ALIAS_DECLARATION:
+        return bytes([kind]) + _alias(cursor)
+    name = read_name(cursor)
+    start = cursor.pos
+    read_description(cursor)
+    return bytes([kind, 0]) + name_bytes(numbered_name(name)) + _since(cursor, start)
+
+
+def _alias(cursor: Cursor) -> bytes:
+    start = cursor.pos
+    if not cursor.byte():  # a core sort has a second byte
+        cursor.byte()
+    target = cursor.byte()
+    cursor.unsigned()
+    if target == _OUTER:
+        cursor.unsigned()
+        return _since(cursor, start)
+    head, name = _since(cursor, start), cursor.name(MAX_NAME_BYTES)
+    return head + name_bytes(numbered_name(name) if head.startswith(_FUNCTION_EXPORT_ALIAS) else name)
+
+
+def _canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
+    start, kind = cursor.pos, cursor.byte()
+    if kind > 1:  # an operation on a resource type
+        cursor.unsigned()
+        return drop if kind == _RESOURCE_DROP else _since(cursor, start)
+    cursor.byte()
+    cursor.unsigned()
+    for _ in range(cursor.unsigned()):
+        if cursor.byte() > 2:  # an option with an index
+            cursor.unsigned()
+    if not kind:  # a lifted function has a type
+        cursor.unsigned()
+    return _since(cursor, start)
+
+
+def _check_parameters(spaces: IndexSpaces) -> None:
+    """Raise `BrokenError` unless the host's table has exactly the handles that its functions take."""
+    types = {}
+    for first, place in spaces.type_sections.items():
+        cursor = Cursor(spaces.data, place.start, place.end)
+        types.update({first + at: read_type(cursor, top=True) for at in range(cursor.unsigned())})
+    for interface, index in filter(None, spaces.instances):
+        instance: InstanceType = types[index]
+        for name in instance.functions.keys() & INTERFACES.get(base_name(interface), {}).keys():
+            taken = [instance.of(kind) for _, kind in instance.types[instance.functions[name]][1]]
+            items = [instance.of(each[1]) if each[0] == "list" else each for each in taken]
+            found = [at for at, each in enumerate(items) if each[0] in ("own", "borrow")]
+            if found != [at for at, _ in handle_parameters(base_name(interface), name)]:
+                raise BrokenError(f"the handles that {interface}.{name} takes are not in the host's table")

@@ -1,0 +1,411 @@
+"""The threads of one Python process. Each is a wasmtime store with its own instance, over the same memory.
+
+The guest's half is `component/pthreads.py`, and the host functions are in `wasi2/threads.py`.
+
+Invariants:
+
+1. One thread at a time is *loaded*: its store, future and pending host call are in the fiber's attributes
+   (`_PER_THREAD`). Only that one is polled, so the stores never run concurrently.
+2. A thread stops running only in a host call, never at an epoch, because libc has no locks. A thread that
+   computes is asked to release the GIL (`request_yield`), and then calls the host.
+3. The process is one fiber to the scheduler, so kill, pause and the CPU limit apply to all of its threads.
+4. A thread is charged for its tables, its own memories, its native stack and its memory maps.
+5. The main thread's store owns the memory, and is deleted last.
+6. While the process is idle between snippets, no thread runs.
+7. The guest is untrusted: every address that it passes is checked against the memory's size.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import threading
+import time
+from collections import deque
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.errors import LimitError
+from wetware.process.reasons import Trapped
+from wetware.wasm import capi
+from wetware.wasm.memory_budget import ELEMENT_BYTES
+from wetware.wasm.memory_maps import MAPS, maps_for
+from wetware.wasm.slices import BLOCKED, ENDED, SPENT
+from wetware.wasm.wasi.functions import EndOfProcess
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+__all__ = ["MAX_THREADS", "Thread", "Threads"]
+
+MAX_THREADS: Final = 512
+"""The maximum number of threads in a process, besides the main thread."""
+INSTANCE_BYTES: Final = 256 << 10
+"""The memory that a thread is charged for the engine's state of its instance, excluding tables."""
+MAX_SHARE_OF_MAPS: Final = 0.75
+"""The share of the node's memory maps above which threads are refused, so that processes can still start."""
+DEADLOCK_MESSAGE: Final = (
+    "deadlock: every thread is waiting, without a timeout, for a lock, an event, a queue or another thread"
+)
+
+_DROP_GIL_REQUEST: Final = 1
+"""The bit of CPython's `eval_breaker` that makes a thread release the GIL."""
+_PER_THREAD: Final = {
+    **dict.fromkeys(("store", "context", "future", "block", "continuation", "results"), 0),
+    **dict.fromkeys(("_native", "attempt", "waiting_for", "keep"), None),
+    "arguments": (),
+}
+"""The attributes of a fiber that belong to its loaded thread, with their values for a new thread."""
+_read_attributes: Final = attrgetter(*_PER_THREAD)
+
+
+class Thread:
+    """One thread of a process.
+
+    Attributes:
+        identifier: The guest's number for the thread; 0 for the main thread.
+        started: Whether its instance was created; None while that is in progress.
+        child: The thread that it is creating, or None.
+        deadline: The `time.monotonic_ns` time at which its pending host call must be retried, if any.
+        sleeping: Whether that call waits for nothing but the deadline.
+        parked_at: The address on which it is parked, or None.
+        notified: Whether another thread has requested that its event loop wakes up.
+    """
+
+    __slots__ = (
+        *("attributes", "charged_bytes", "child", "creator", "deadline", "has_memory", "identifier"),
+        *("notified", "parked_at", "sleeping", "started"),
+    )
+
+    def __init__(self, identifier: int, creator: Thread | None = None, charged_bytes: int = 0) -> None:
+        self.identifier = identifier
+        self.creator = creator
+        self.child: Thread | None = None
+        self.charged_bytes = charged_bytes
+        self.attributes: tuple[Any, ...] = tuple(_PER_THREAD.values())
+        self.started: bool | None = True if creator is None else None
+        self.has_memory = creator is None
+        self.deadline: int | None = None
+        self.sleeping = False
+        self.parked_at: int | None = None
+        self.notified = False
+
+
+class Threads:
+    """Schedules the threads of a process within its fiber's time slices.
+
+    Args:
+        fiber: The process's `Fiber`, which is in a host call of its main thread.
+        wake_at: Schedules a wake-up of a fiber at a `time.monotonic_ns` time.
+
+    Attributes:
+        main, current: The main thread, and the loaded thread.
+        memory: The memory that the threads share.
+        exclusive: The thread that excludes all others unless it is parked, or None.
+        names: The guest's description of its threads, for error messages.
+    """
+
+    def __init__(self, fiber: Any, wake_at: Callable[[Any, int], object]) -> None:
+        self._fiber = fiber
+        self._wake_at = wake_at
+        self.memory: Any = fiber.program.engine.memories.memory_of(fiber)
+        self.main = self.current = Thread(0)
+        self.exclusive: Thread | None = None
+        self.names = ""
+        self._others: set[Thread] = set()
+        self._is_running = True  # whether the loaded thread continues before any other
+        self._is_idle = False  # whether the process is between two snippets
+        self._is_yielding = False
+        self._ready: deque[Thread] = deque()
+        self._waiting: dict[Thread, None] = {}  # an ordered set
+        self._parked: dict[int, dict[Thread, None]] = {}
+        self._maps_per_thread = maps_for(fiber.program.counts[2])
+        self._yield_lock = threading.Lock()
+        self._yield_addresses: tuple[int, int, int] | None = None
+
+    @property
+    def count(self) -> int:
+        """The number of threads besides the main thread."""
+        return len(self._others)
+
+    # --- for host functions, in the loaded thread
+    def spawn(self, identifier: int, table_elements: int, addresses: tuple[int, int, int]) -> bool:
+        """Start creating a thread, as the loaded thread's `child`. Return False if a limit refuses it.
+
+        Args:
+            identifier: The argument of the thread's entry point.
+            table_elements: The size of the interpreter's largest table.
+            addresses: The address of the yield flag, the address of the pointer to the current thread state,
+                and the offset of `eval_breaker` in a thread state.
+        """
+        fiber = self._fiber
+        elements = min(table_elements, fiber.program.budget(fiber.limits.memory).table_elements)
+        size = INSTANCE_BYTES + fiber.program.counts[1] * elements * ELEMENT_BYTES
+        if (
+            self.count >= MAX_THREADS
+            or self.memory is None
+            or MAPS.used + self._maps_per_thread > MAPS.allowed * MAX_SHARE_OF_MAPS
+            or not fiber.take_memory(size)
+        ):
+            return False
+        try:
+            MAPS.take(self._maps_per_thread)
+        except LimitError:
+            fiber.take_memory(-size)
+            return False
+        self._yield_addresses = addresses
+        self.current.child = thread = Thread(identifier, self.current, size)
+        thread.attributes = tuple({**_PER_THREAD, "arguments": (elements,)}.values())
+        self._others.add(thread)
+        self._ready.appendleft(thread)
+        return True
+
+    def park(self, address: int) -> None:
+        """Queue the loaded thread on an address, until `unpark` or `stop_parking`."""
+        self.current.parked_at = address
+        self._parked.setdefault(address, {})[self.current] = None
+
+    def stop_parking(self, thread: Thread) -> None:
+        """Remove a thread from the queue of its address."""
+        assert thread.parked_at is not None
+        queue = self._parked[thread.parked_at]
+        del queue[thread]
+        if not queue:
+            del self._parked[thread.parked_at]
+        thread.parked_at = None
+
+    def unpark(self, address: int, count: int) -> None:
+        """Wake up to `count` of the threads that are parked on an address, oldest first."""
+        while count and address in self._parked:
+            thread = next(iter(self._parked[address]))
+            self.stop_parking(thread)
+            self._make_ready(thread)
+            count -= 1
+
+    def yield_turn(self) -> None:
+        """Let all threads that can run now go first, once the loaded thread's host call has returned."""
+        self._is_yielding = True
+
+    def notify(self, identifier: int | None = None) -> None:
+        """End the current or next wait of a thread's event loop; by default, that of all other threads."""
+        if identifier is None:
+            threads = {self.main, *self._others} - {self.current}
+        else:
+            threads = {each for each in self._others if each.identifier == identifier} or {self.main}
+        for thread in threads:
+            thread.notified = True
+            if thread.parked_at is None and not thread.sleeping:
+                self._make_ready(thread)
+
+    def claim_memory(self) -> bool:
+        """Return whether the loaded thread's store may be given the shared memory.
+
+        That is true only once, while its instance is being created.
+        """
+        thread = self.current
+        allowed, thread.has_memory = thread.started is None and not thread.has_memory, True
+        return allowed
+
+    # --- preemption
+    def request_yield(self) -> None:
+        """Ask the running thread to release the GIL and call the host.
+
+        A worker's watch thread calls this while the guest runs.
+        """
+        with self._yield_lock:
+            if self._yield_addresses is None:
+                return
+            flag, state_pointer, breaker_offset = self._yield_addresses
+            # The flag comes first. A thread that is about to free its thread state then calls the host and
+            # waits for the lock, so the write below cannot land in freed memory.
+            self._word(flag).value = 1
+            if state := self._word(state_pointer).value:
+                # Write only one byte: the running guest may be changing the others.
+                self._word(state + breaker_offset, ctypes.c_uint8).value |= _DROP_GIL_REQUEST
+
+    def _cancel_yield(self) -> None:
+        with self._yield_lock:
+            if self._yield_addresses is not None:
+                self._word(self._yield_addresses[0]).value = 0
+
+    def _word(self, address: int, kind: Any = ctypes.c_uint32) -> Any:
+        """Return a view of a word in the memory, or a dummy if the address is outside it (invariant 7)."""
+        inside = address + ctypes.sizeof(kind) <= self.memory.size
+        return kind.from_address(self.memory.address + address) if inside else kind()
+
+    # --- for the fiber
+    def advance(self, until: int) -> int:
+        """Run threads until the process ends, the time `until` has passed, or all threads are waiting."""
+        try:
+            return self._advance(until)
+        except EndOfProcess as end:
+            self._fiber.reason = end.reason
+            return ENDED
+
+    def _advance(self, until: int) -> int:
+        fiber = self._fiber
+        if fiber.ending is None:
+            self._retry_waiting()
+        if self._is_running and self._next_ready() is not None:
+            self.request_yield()
+        has_run = False
+        while fiber.ending is None:  # otherwise a host call could take effect after a kill
+            if not self._is_running and not self._load_next():
+                # The threads that ran, or the host's callbacks, may have unblocked another thread.
+                if not (fiber.run_loop_callbacks() or has_run):
+                    return self._block()
+                has_run = False
+                self._retry_waiting()
+                continue
+            has_run = True
+            if not fiber.store:
+                self._begin_instance()
+            elif fiber.attempt is not None:
+                if not self._attempt():
+                    self._waiting[self.current] = None
+                    self._is_running = False
+                elif self._is_yielding:
+                    self._retry_waiting()
+                    self._ready.append(self.current)
+                    self._is_running = self._is_yielding = False
+            elif capi.call_future_poll(fiber.future):
+                if self.current is not self.main:
+                    self._next_phase()
+                elif fiber.next_phase():
+                    return ENDED
+                else:
+                    self._is_idle = not fiber.future
+            elif fiber.attempt is None:  # an epoch
+                break
+            if fiber.yield_now or time.monotonic_ns() > until:
+                fiber.yield_now = False
+                break
+        return SPENT
+
+    def close(self) -> None:
+        """Delete all threads except the main thread, and load that."""
+        with self._yield_lock:  # the memory is about to be freed
+            self._yield_addresses = None
+        for thread in list(self._others):
+            self._load(thread)
+            self._delete_loaded()
+        self._load(self.main)
+
+    # --- scheduling
+    def _load(self, thread: Thread) -> None:
+        if thread is not self.current:
+            fiber = self._fiber
+            self.current.attributes = _read_attributes(fiber)
+            for name, value in zip(_PER_THREAD, thread.attributes, strict=True):
+                setattr(fiber, name, value)
+            self.current = thread
+
+    def _sole_thread(self) -> Thread | None:
+        """Return the only thread that may run now, or None if all may."""
+        if self._is_idle:
+            return self.main
+        thread = self.exclusive
+        if thread is None or thread.parked_at is not None or (thread.child and thread in self._waiting):
+            return None
+        return thread
+
+    def _next_ready(self) -> Thread | None:
+        if (sole := self._sole_thread()) is not None:
+            return sole if sole in self._ready else None
+        return self._ready[0] if self._ready else None
+
+    def _load_next(self) -> bool:
+        """Load the next thread that can run. Return False if there is none."""
+        thread = self._next_ready()
+        if thread is None:
+            return False
+        self._ready.remove(thread)
+        self._cancel_yield()
+        self._load(thread)
+        self._is_running = True
+        return True
+
+    def _make_ready(self, thread: Thread) -> None:
+        """Make a waiting thread retry its host call in its next turn."""
+        if thread in self._waiting:
+            del self._waiting[thread]
+            self._ready.append(thread)
+
+    def _attempt(self) -> bool:
+        """Attempt the loaded thread's host call. Return False if the thread must wait."""
+        fiber, thread = self._fiber, self.current
+        thread.deadline, thread.sleeping = None, False
+        errno = fiber.attempt(fiber, *fiber.arguments)
+        if errno is not None:
+            fiber.answer(errno)
+            self._is_idle = False  # while it is set, only the main thread's call is attempted
+        return errno is not None
+
+    def _eligible_waiting(self) -> list[Thread]:
+        sole = self._sole_thread()
+        return list(self._waiting) if sole is None else [sole]
+
+    def _retry_waiting(self) -> None:
+        """Retry the host calls that may have become possible. No guest code runs."""
+        loaded, now = self.current, time.monotonic_ns()
+        for thread in self._eligible_waiting():
+            waits_for_event = thread.parked_at is None and not thread.sleeping
+            is_due = thread.deadline is not None and thread.deadline <= now
+            # The main thread is always retried, because it may have been interrupted.
+            if thread in self._waiting and (waits_for_event or is_due or thread is self.main):
+                self._load(thread)
+                if self._attempt():
+                    self._make_ready(thread)
+        self._load(loaded)
+
+    def _block(self) -> int:
+        """Schedule the fiber's wake-up. Raises `EndOfProcess` if no thread can ever run again."""
+        waiting = self._eligible_waiting()
+        deadlines = [thread.deadline for thread in waiting if thread.deadline is not None]
+        if deadlines:
+            self._wake_at(self._fiber, min(deadlines))
+        elif self._fiber.interrupt is None and all(thread.parked_at is not None for thread in waiting):
+            raise EndOfProcess(Trapped(DEADLOCK_MESSAGE))
+        return BLOCKED
+
+    # --- the life of a thread other than the main thread
+    def _begin_instance(self) -> None:
+        fiber = self._fiber
+        (table_elements,) = fiber.arguments
+        fiber.new_store(table_elements)
+        fiber.future = fiber.program.begin_thread_instance(fiber, *fiber.out_pointers())
+
+    def _next_phase(self) -> None:
+        """Continue after the loaded thread's future has finished. Raises `EndOfProcess` if it trapped."""
+        fiber, thread = self._fiber, self.current
+        failure = fiber.finish_future()
+        self._is_running = False
+        if thread.started:
+            if failure is not None:
+                raise EndOfProcess(failure)
+            self._delete_loaded()
+            return
+        thread.started = failure is None
+        assert thread.creator is not None
+        self._make_ready(thread.creator)
+        thread.creator = None
+        if thread.started:
+            fiber.future = fiber.program.begin_thread(fiber, thread.identifier, *fiber.out_pointers())
+            self._ready.append(thread)
+        else:
+            self._delete_loaded()
+
+    def _delete_loaded(self) -> None:
+        """Delete the loaded thread, and load the main thread instead."""
+        fiber, thread = self._fiber, self.current
+        if fiber.future:  # before the store, which the future borrows from
+            capi.call_future_delete(fiber.future)
+        if fiber.store:
+            capi.store_delete(fiber.store)
+        if fiber.keep is not None:
+            fiber.keep.close()
+        self._others.remove(thread)
+        if self.exclusive is thread:
+            self.exclusive = None
+        MAPS.give_back(self._maps_per_thread)
+        fiber.take_memory(-thread.charged_bytes)
+        self._load(self.main)

@@ -1,0 +1,115 @@
+"""`ww:guest/threads`: the host functions behind an interpreter's threads (`guest/runner/guest.wit`).
+
+Only Python interpreters may import this interface. `wasm/threads.py` schedules the threads.
+"""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, QuickFunction
+from wetware.wasm.component.values import boolean, parameters, u32
+from wetware.wasm.wasi2.clocks import FAR_FUTURE_NS
+
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller
+    from wetware.wasm.threads import Thread
+
+__all__ = ["THREADS"]
+
+MAX_NAMES_LENGTH: Final = 120
+"""The maximum length of the guest's description of its threads, in characters."""
+INTERRUPT_RETRY_NS: Final = 5_000_000
+"""How soon a main thread that parks despite a pending interrupt is woken again."""
+
+
+def _spawn(caller: Caller, identifier: int, table_elements: int, *addresses: Any) -> Any:
+    caller.yield_now = True  # a worker watches its guest from the next slice on (`isolation/guest_watch.py`)
+    return BLOCKED if caller.use_threads().spawn(identifier, table_elements, addresses) else False
+
+
+def _finish_spawn(caller: Caller, *_arguments: int) -> Any:
+    thread = caller.use_threads().current
+    assert thread.child is not None
+    if thread.child.started is None:
+        return BLOCKED
+    started, thread.child = thread.child.started, None
+    return started
+
+
+def _park(caller: Caller, address: int, deadline: int, is_wall_clock: bool) -> Any:
+    threads = caller.use_threads()
+    if deadline >= 0:
+        offset = time.monotonic_ns() - time.time_ns() if is_wall_clock else caller.clock_base
+        caller.waiting_for = [(0, 0, min(deadline + offset, FAR_FUTURE_NS))]
+    threads.park(address)
+    _set_deadline(caller, threads.current)
+    if caller.interrupted():  # nothing else would wake the fiber: the request has already arrived
+        caller.wake_at(time.monotonic_ns() + INTERRUPT_RETRY_NS)
+    return BLOCKED
+
+
+def _finish_park(caller: Caller, *_arguments: int) -> Any:
+    threads = caller.use_threads()
+    thread = threads.current
+    if thread.parked_at is None:
+        return True
+    timed_out = _set_deadline(caller, thread)
+    # CPython runs its signal handlers after a spurious wakeup.
+    if timed_out or caller.interrupted():
+        threads.stop_parking(thread)
+        return not timed_out
+    return BLOCKED
+
+
+def _set_deadline(caller: Caller, thread: Thread) -> bool:
+    """Schedule the end of a parked thread's timeout. Return True if it has already passed."""
+    thread.deadline = caller.waiting_for[0][2] if caller.waiting_for else None
+    return thread.deadline is not None and thread.deadline <= time.monotonic_ns()
+
+
+def _unpark(caller: Caller, address: int, count: int) -> None:
+    if caller.threads is not None:
+        caller.threads.unpark(address, count)
+
+
+def _yield_turn(caller: Caller) -> None:
+    if caller.threads is not None:
+        caller.threads.yield_turn()
+
+
+def _drop_handle(caller: Caller, number: int) -> None:
+    caller.handles.drop_numbered(number)
+
+
+def _wake_loop(caller: Caller, identifier: int) -> None:
+    if caller.threads is not None:
+        caller.threads.notify(identifier)
+
+
+def _run_alone(caller: Caller, alone: bool) -> None:
+    if caller.threads is not None:
+        caller.threads.exclusive = caller.threads.current if alone else None
+
+
+def _count(caller: Caller) -> int:
+    return 0 if caller.threads is None else caller.threads.count
+
+
+def _describe(caller: Caller, names: str) -> None:
+    if caller.threads is not None:
+        caller.threads.names = "".join(filter(str.isprintable, names[:MAX_NAMES_LENGTH]))
+
+
+THREADS: Final[dict[str, ComponentFunction | QuickFunction]] = {
+    "spawn": ComponentFunction(_spawn, boolean, again=_finish_spawn, takes=parameters(*["u32"] * 5)),
+    "park": ComponentFunction(_park, boolean, again=_finish_park, takes=parameters("u32", "s64", "bool")),
+    "unpark": ComponentFunction(_unpark, takes=parameters("u32", "u32"), inline=True),
+    "yield-turn": ComponentFunction(_yield_turn, takes=parameters()),
+    "drop-handle": ComponentFunction(_drop_handle, takes=parameters("u32"), inline=True),
+    "wake-loop": ComponentFunction(_wake_loop, takes=parameters("u32"), inline=True),
+    "run-alone": ComponentFunction(_run_alone, takes=parameters("bool"), inline=True),
+    "count": QuickFunction(_count, u32),
+    "describe": ComponentFunction(_describe, takes=parameters("string"), inline=True),
+}

@@ -1,0 +1,255 @@
+"""Python threads in runs, sessions and isolated processes, and the limits that apply to them."""
+
+import asyncio
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+from threaded_programs import PRELUDE, PROGRAMS
+
+from wetware import Limits, Node
+from wetware.errors import LocalError
+from wetware.process.reasons import Exited, Killed, Trapped
+from wetware.wasm.threads import DEADLOCK_MESSAGE
+
+pytestmark = PYTHON_GUESTS
+
+ISOLATED = pytest.param({"isolation": "process"}, marks=pytest.mark.slow, id="process")
+BOTH_WAYS = pytest.mark.parametrize("where", [pytest.param({}, id="shared"), ISOLATED])
+SPIN = "def spin():\n    while True: pass\n"
+
+
+@pytest.fixture
+async def node(tmp_path):
+    async with Node(blob_dir=tmp_path / "blobs") as running:
+        yield running
+        assert running.ps() == [], "something was left running"
+
+
+@BOTH_WAYS
+async def test_programs_print_what_cpython_prints(node, where):
+    for name, (source, printed) in PROGRAMS.items():
+        result = await node.run(f"{PRELUDE}{source}\nNone", limits=Limits(deadline=200), **where)
+        assert (name, result.reason, result.stderr, result.stdout) == (name, Exited(0), "", f"{printed}\n")
+
+
+async def test_to_thread_runs_in_place_until_the_program_sets_an_executor(node):
+    source = """
+in_place = await asyncio.to_thread(threading.get_ident) == threading.get_ident()
+asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor())
+in_place, await asyncio.to_thread(threading.get_ident) == threading.get_ident()"""
+    assert list((await node.run(PRELUDE + source)).value) == [True, False]
+
+
+@BOTH_WAYS
+async def test_threads_wait_for_their_sockets_at_the_same_time(node, where):
+    arrived = asyncio.Barrier(4)
+
+    async def answer(reader, writer):
+        line = await reader.readline()
+        await arrived.wait()
+        writer.write(line)
+        writer.close()
+
+    source = """
+import socket
+def blocking(line):
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.sendall(line); return connection.recv(9)
+async def in_loop(line):
+    reader, writer = await asyncio.open_connection("127.0.0.1", port)
+    writer.write(line); received = await reader.read(); writer.close(); return received
+with ThreadPoolExecutor(4) as pool:
+    calls = [pool.submit(blocking, b"%d\\n" % n) for n in (0, 1)]
+    calls += [pool.submit(asyncio.run, in_loop(b"%d\\n" % n)) for n in (2, 3)]
+b"".join(call.result() for call in calls)"""
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        result = await node.run(PRELUDE + source, values={"port": port}, tcp=f"127.0.0.1:{port}", **where)
+    assert (result.stderr, result.value) == ("", b"0\n1\n2\n3\n")
+
+
+async def test_socket_stays_open_until_the_thread_that_waits_for_it_returns(node):
+    closed, received = asyncio.Event(), asyncio.Queue()
+
+    async def answer(reader, writer):
+        await closed.wait()
+        writer.write(b"late")
+        received.put_nowait(await reader.read())
+        writer.close()
+
+    source = """
+import select, socket
+from wetware.guest import host
+first, second = (socket.create_connection(("127.0.0.1", port)) for _ in range(2))
+pool, descriptor = ThreadPoolExecutor(), second.fileno()
+calls = [pool.submit(first.recv, 9), pool.submit(select.select, [descriptor], [], [])]
+while not all(call.running() for call in calls): time.sleep(0.001)
+for _ in range(100): host.yield_turn()  # until both are blocked
+first.close(); second.close()
+await done()
+await asyncio.wait(map(asyncio.wrap_future, calls))
+await both_ended()
+[call.exception() for call in calls], calls[0].result()"""
+
+    async def both_ended():
+        assert [await received.get(), await received.get()] == [b"", b""]
+
+    async def done():
+        closed.set()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        grants = {"tcp": f"127.0.0.1:{port}", "capabilities": {"done": done, "both_ended": both_ended}}
+        result = await node.run(PRELUDE + source, values={"port": port}, **grants)
+    assert (result.stderr, result.value) == ("", [[None, None], b"late"])
+
+
+async def test_threads_of_a_snippet_call_granted_functions_at_the_same_time(node):
+    arrived = asyncio.Barrier(3)
+
+    async def double(number):
+        await arrived.wait()
+        return 2 * number
+
+    source = """
+call = lambda number: asyncio.run(double(number))
+pool = ThreadPoolExecutor(3)
+others = pool.map(call, [4, 5]) if all(pool.map(call, [1, 2, 3])) else ()
+[call(6), *others]"""
+    result = await node.run(PRELUDE + source, capabilities={"double": double})
+    assert (result.stderr, result.value) == ("", [12, 8, 10])
+
+
+# --- limits ---
+async def test_threads_count_against_the_memory_limit(node):
+    source = "never = threading.Event()\nwhile True: start(never.wait, daemon=True); print(end='.')"
+    result = await node.run(PRELUDE + source, limits=Limits(memory="64MiB"))
+    assert 5 < len(result.stdout) < 25
+    assert "RuntimeError: can't start new thread\nhint: each thread needs about 1 MiB" in result.stderr
+
+
+@pytest.mark.slow
+async def test_native_stacks_of_threads_count_against_the_memory_limit(node):
+    source = """
+import json
+def recurse():
+    try: json.loads("[" * 100_000)
+    except RecursionError: deep.release(); threading.Event().wait()
+deep = threading.Semaphore(0)
+for _ in range(10): start(recurse, daemon=True); deep.acquire()"""
+    result = await node.run(PRELUDE + source, limits=Limits(memory="80MiB"))
+    assert getattr(result.reason, "which", result.reason) == "memory"
+
+
+@BOTH_WAYS
+async def test_cpu_limit_counts_all_threads(node, where):
+    source = f"{SPIN}start(spin); start(spin).join()"
+    result = await node.run(PRELUDE + source, limits=Limits(cpu=0.1, deadline=200), **where)
+    assert result.reason.which == "cpu"
+
+
+@BOTH_WAYS
+async def test_pause_and_kill_act_on_all_threads(node, tmp_path, where):
+    path = tmp_path / "program.py"
+    path.write_text(f"{PRELUDE}{SPIN}start(spin); start(time.sleep, 1e6); start(lambda: (print(1), spin()))")
+    process = await node.spawn(path, stdout="capture", **where)
+    assert await process.stdout.read(1) == b"1"
+    await process.pause()
+    if not where:  # an isolated process is stopped by the kernel
+        while process.fiber.state != "parked":  # noqa: ASYNC110 - the scheduler reports nothing
+            await asyncio.sleep(0.001)
+        used = process.fiber.cpu_ns
+        await asyncio.sleep(0.02)
+        assert process.fiber.cpu_ns == used
+    await process.resume()
+    process.kill()
+    assert await process.monitor() == Killed()
+
+
+async def test_deadlock_and_exit_in_a_thread_end_the_process(node):
+    result = await node.run(f"{PRELUDE}start(queue.Queue().get).join()")
+    assert result.reason == Trapped(DEADLOCK_MESSAGE)
+    assert (await node.run(f"{PRELUDE}start(os._exit, 7).join()")).reason == Exited(7)
+
+
+# --- sessions ---
+@BOTH_WAYS
+async def test_threads_survive_snippets_and_interrupts(node, where):
+    source = """
+stop = False
+def chatter():
+    while not stop: print("x" * 50); time.sleep(0)
+async def waiting(): await asyncio.sleep(1e6)
+chatty, looping = start(chatter), start(asyncio.run, waiting(), daemon=True)"""
+    async with node.interpreter(limits=Limits(output="1GiB"), **where) as python:
+        assert (await python.run(PRELUDE + source)).ok
+        assert (await python.run("'y' * 200_000")).value == "y" * 200_000  # no output lands inside the reply
+        assert (await python.run("stop = True; chatty.join(); looping.is_alive()")).value is True
+        result = await python.run("looping.join()", timeout=0.05)
+        assert (result.reason.which, python.alive) == ("deadline", True)
+
+
+@BOTH_WAYS
+async def test_saving_ends_idle_workers_and_refuses_other_threads(node, where):
+    source = """
+from multiprocessing.pool import ThreadPool
+executor, pool, stop = ThreadPoolExecutor(2), ThreadPool(2), threading.Event()
+use = lambda: [*executor.map(abs, [-1, -2]), *pool.map(abs, [-3])]
+use(); start(stop.wait, name="watcher")"""
+    async with node.interpreter(**where) as python:
+        assert (await python.run(PRELUDE + source)).ok
+        with pytest.raises(LocalError, match=r"cannot be saved: threads are still running \(watcher\)"):
+            await python.save()
+        await python.run("stop.set()")
+        saved = await python.save()
+        assert (await python.run("use()")).value == [1, 2, 3]
+    async with node.interpreter(start=saved, **where) as python:
+        assert (await python.run("use()")).value == [1, 2, 3]
+
+
+async def test_function_with_a_thread_stays_until_only_idle_workers_are_left(node):
+    source = """
+from wetware.guest.functions import ask, begin, go_on
+stop, pool = threading.Event(), ThreadPoolExecutor()
+async def function():
+    await asyncio.get_running_loop().run_in_executor(pool, stop.wait)
+    await ask("ada", "done?")
+await begin("name", function, [], {}, 0.02)"""
+    async with node.interpreter() as python:
+        report = (await python.run(PRELUDE + source)).value
+        assert (report["rests"], report["stays"]) == (False, ["the thread ThreadPoolExecutor-0_0"])
+        report = (await python.run("stop.set()\nawait go_on({}, 200)")).value
+        assert (report["rests"], report["stays"], list(report["asks"])) == (True, [], ["1"])
+        await python.save()
+
+
+# --- pools of processes ---
+async def test_process_pools_copy_their_arguments_and_warn_once(node):
+    source = """
+import itertools, multiprocessing
+from concurrent.futures import ProcessPoolExecutor
+def append(items): items.append(1); return items
+def failure(call):
+    try: call()
+    except Exception as error: return type(error).__name__
+mine, started = [], []
+with multiprocessing.Pool(2, started.append, [0]) as pool:
+    print(pool.map(append, [mine]), pool.starmap(pow, [(2, 3)]), sorted(pool.imap_unordered(abs, [-2, -1])))
+    print(failure(lambda: pool.apply(int, ["x"])), failure(lambda: pool.map(lambda n: n, [1])))
+    print(next(pool.imap(abs, itertools.count(-5))))
+pool = multiprocessing.Pool(1)
+pool.map_async(abs, [-1], callback=print); pool.close(); pool.join()
+with ProcessPoolExecutor() as executor:
+    print(list(executor.map(append, [mine])), failure(executor.submit(lambda: 1).result))
+print(mine, 1 <= len(started) <= 2)"""
+    result = await node.run(source)
+    assert result.stdout.splitlines() == [
+        "[[1]] [8] [1, 2]",
+        "ValueError PicklingError",
+        "5",
+        "[1]",
+        "[[1]] PicklingError",
+        "[] True",
+    ]
+    assert result.stderr.count("nothing runs in parallel") == 1
+    assert result.stderr.startswith("<snippet>:9: RuntimeWarning")
