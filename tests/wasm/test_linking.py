@@ -4,6 +4,7 @@ import re
 from contextlib import suppress
 
 import pytest
+import wasmtime
 
 from wetware.errors import LocalError
 from wetware.wasm.engine import Engine, wat_to_wasm
@@ -12,6 +13,7 @@ from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout, is_needed
 from wetware.wasm.linking.setup import places_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
+from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.starting import BEGIN, begin_without_clearing
 from wetware.wasm.linking.units import units_of
 
@@ -67,6 +69,28 @@ def test_start_function_no_longer_clears_memory():
         UnlinkableError, match=r"/fast\.so cannot be linked: its start function writes non-zero data"
     ):
         begin_without_clearing(library(text.replace("(i64.const 0)", "(i64.const 1)")))
+
+
+@pytest.mark.parametrize("lowered", ["(i32.sub {} (local.get 0))", "(i32.add {} (i32.const -4000))"])
+def test_library_traps_before_its_stack_passes_the_floor(lowered):
+    """The library's own globals keep their values, although the floor takes the index of one."""
+    found = library(f"""(import "env" "memory" (memory 1)) (import "env" "__stack_pointer" (global (mut i32)))
+      (global $first (mut i32) (i32.const 10)) (global $second i32 (i32.const 7)) (export "first" (global 1))
+      (func (export "push") (param i32) (result i32)
+        (global.set 0 (local.tee 0 {lowered.format("(global.get 0)")}))
+        (i32.store (local.get 0) (i32.const 1))
+        (global.set $first (i32.add (global.get $first) (global.get $second)))
+        (global.get $first))""")
+    add_stack_checks(found)
+    store, mutable = wasmtime.Store(), wasmtime.GlobalType(wasmtime.ValType.i32(), True)
+    memory = wasmtime.Memory(store, wasmtime.MemoryType(wasmtime.Limits(1, None)))
+    pointer, floor = (wasmtime.Global(store, mutable, value) for value in (20_000, 14_000))
+    module = wasmtime.Module(store.engine, found.encoded())
+    exports = wasmtime.Instance(store, module, [memory, pointer, floor]).exports(store)
+    assert exports["push"](store, 4000) == exports["first"].value(store) == 17
+    with pytest.raises(wasmtime.Trap, match="out of bounds memory access"):
+        exports["push"](store, 4000)
+    assert not any(memory.read(store, 0, 14_000))
 
 
 def test_unresolved_symbol_is_reported():

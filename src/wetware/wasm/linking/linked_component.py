@@ -22,6 +22,7 @@ from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import INTERPRETER, PLACES, Interpreter, Layout, is_needed
 from wetware.wasm.linking.setup import opening_module, places_module
 from wetware.wasm.linking.shared_library import SharedLibrary
+from wetware.wasm.linking.stack_checks import add_stack_checks
 from wetware.wasm.linking.starting import begin_without_clearing
 from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
 
@@ -33,7 +34,7 @@ __all__ = ["Linked", "link", "linker_digest", "main_module"]
 _INSTANCE_SORT: Final = 0x12
 _SUPPORT, _LIBCXX = "support", "libcxx"
 """The support libraries (`native/support.py`). The second is large, and is linked only if it is needed."""
-_LINKER_VERSION: Final = b"2"
+_LINKER_VERSION: Final = b"3"
 """Increment this when the linker's output changes, so that cached interpreters are linked again."""
 
 
@@ -83,6 +84,7 @@ def _prepare_libraries(interpreter: Interpreter, contents: Mapping[str, bytes]) 
         convert_legacy_exceptions(library)
         adapt_functions(library)
         begin_without_clearing(library)
+        add_stack_checks(library)
     return libraries
 
 

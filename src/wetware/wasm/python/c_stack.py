@@ -7,7 +7,8 @@ stack left, it continues on a *segment* from `malloc`. So only deep recursions n
 Invariants:
 
 1. Each instance has a *floor*: the lowest address of the stack in use. A function whose frame would lie below
-   the floor traps before it writes anything. Below a segment or a thread's stack is the heap.
+   the floor traps before it writes anything. Below a segment or a thread's stack is the heap. Native
+   modules check the same floor (`linking/stack_checks.py`).
 2. CPython's limits in the thread state describe the stack in use, so it raises `RecursionError` before the
    floor is reached, and frees deeply nested containers iteratively.
 3. Every function that compares the stack pointer with those limits has a frame. Otherwise a recursion would
@@ -21,12 +22,14 @@ Source: CPython 3.14, `Python/ceval.c` and `Include/internal/pycore_tstate.h`; L
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from wetware.errors import BrokenError
 from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.shared_library import GLOBAL, SharedLibrary
+from wetware.wasm.linking.stack_checks import FLOOR, NO_PARAMETERS_OR_RESULTS, OVERFLOW, floor_check
 from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, signed_leb
 from wetware.wasm.loading.merging import STACK
 from wetware.wasm.loading.module import read_module
@@ -36,8 +39,6 @@ if TYPE_CHECKING:
 
 __all__ = ["MAX_SEGMENTS", "SEGMENT_BYTES", "with_growing_stack"]
 
-FLOOR: Final = "ww:stack-floor"
-"""The name under which the interpreter exports the floor."""
 SEGMENT_BYTES: Final = 1 << 20
 MAX_SEGMENTS: Final = 3
 """The maximum number of segments per thread, in addition to its first stack."""
@@ -54,7 +55,6 @@ _INITIALIZE_LIMITS: Final = "_Py_InitializeRecursionLimits"
 
 _FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION, _CODE_SECTION = 3, 6, 7, 10
 _GLOBAL_GET, _GLOBAL_SET, _I32_CONST = b"\x23", b"\x24", b"\x41"
-_NO_PARAMETERS_OR_RESULTS: Final = b"\x60\0\0"
 _LEB: Final = rb"[\x80-\xff]{0,4}[\x00-\x7f]"
 
 _CONTINUE_ON_SEGMENT: Final = f"""
@@ -105,9 +105,6 @@ _INITIALIZE_FLOOR: Final = f"""
                  (i32.lt_u (local.get $floor) (global.get {{pointer}})))
       (then (global.set {{floor}} (local.get $floor))))"""
 
-# The same trap as for a stack that ends at address 0.
-_OVERFLOW: Final = "(drop (i32.load (i32.const -1))) (unreachable)"
-
 
 def with_growing_stack(component: bytes) -> bytes:
     """Return the interpreter's component with its largest core module rewritten.
@@ -144,11 +141,11 @@ def _rewrite(module: bytes) -> bytes:
     frames = _FrameChecks(indices["pointer"], indices["floor"], overflow=added + 2)
     bodies = [frames.checked(body) for body in bodies]
     bodies[evaluate] = _prepend(bodies[evaluate], _assemble(_BEFORE_EVALUATING.format(**indices))[1:-1])
-    bodies += [bodies[initialize], _assemble(_CONTINUE_ON_SEGMENT.format(**indices)), _assemble(_OVERFLOW)]
+    bodies += [bodies[initialize], _assemble(_CONTINUE_ON_SEGMENT.format(**indices)), OVERFLOW]
     bodies[initialize] = _assemble(_INITIALIZE_FLOOR.format(**indices))
     types = (
         *(interface.functions[initialize], interface.functions[evaluate]),
-        interface.types.index(_NO_PARAMETERS_OR_RESULTS),
+        interface.types.index(NO_PARAMETERS_OR_RESULTS),
     )
     appended = {
         _FUNCTION_SECTION: [leb(each) for each in types],
@@ -173,9 +170,9 @@ class _FrameChecks:
 
     def __init__(self, pointer: int, floor: int, overflow: int) -> None:
         self._read, self._write = _GLOBAL_GET + leb(pointer), _GLOBAL_SET + leb(pointer)
-        self._floor, self._overflow = _GLOBAL_GET + leb(floor), leb(overflow)
+        self._check = partial(floor_check, pointer, floor, overflow=overflow)
         # The two prologues that LLVM emits: `i32.const SIZE; i32.sub`, or `local.set` if there is no frame.
-        self._prologue = re.compile(re.escape(self._read) + rb"(?:(\x41" + _LEB + rb")\x6b|\x21)")
+        self._prologue = re.compile(re.escape(self._read) + rb"(?:\x41(" + _LEB + rb")\x6b|\x21)")
 
     def checked(self, body: bytes) -> bytes:
         """Return a function body that checks its frame against the floor, if it uses the stack."""
@@ -183,18 +180,14 @@ class _FrameChecks:
         if prologue is None:
             return body
         if prologue[1]:
-            return _prepend(body, self._check(prologue[1]))
+            return _prepend(body, self._check(Cursor(body, *prologue.span(1)).signed(32)))
         if body.count(self._read) > 1 or self._write not in body:
             return body  # it would not restore the stack pointer from its own copy
         size = _I32_CONST + signed_leb(_MIN_FRAME_BYTES)
         copied = Cursor(body, prologue.end(), len(body))
         copied.unsigned()
-        frame = self._check(size) + self._read + size + b"\x6b" + self._write
+        frame = self._check(_MIN_FRAME_BYTES) + self._read + size + b"\x6b" + self._write
         return body[: copied.pos] + frame + body[copied.pos :]
-
-    def _check(self, size: bytes) -> bytes:
-        """Encode `if pointer < floor + size: overflow()`."""
-        return self._read + self._floor + size + b"\x6a\x49\x04\x40\x10" + self._overflow + b"\x00\x0b"
 
 
 def _vector(entries: Sequence[bytes]) -> bytes:
