@@ -161,6 +161,8 @@ _INTERRUPTED_EXIT_CODE = 130
 """The conventional exit code after a `KeyboardInterrupt`."""
 _PRECOMPILE_THRESHOLD_BYTES = 64 << 10
 """Programs with at least this much source use precompiled code. This size compiles in 0.1 s."""
+_ON_REQUEST = b"\0"
+"""Stands for a source that stays in the host until it is needed (`guest.wit`)."""
 
 loop.install()
 watch_warnings()
@@ -179,7 +181,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         self.main = main
         self.name = name
         self.main_code: CodeType | None = None
-        self.is_large = (
+        self.is_large = _ON_REQUEST in files.values() or (
             sum(len(files[path]) for path in files if path.endswith(".py")) >= _PRECOMPILE_THRESHOLD_BYTES
         )
 
@@ -193,6 +195,10 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         if any(path.startswith(f"{base}/") for path in self.files):
             return "", True  # a namespace package
         return None
+
+    def _source(self, path: str) -> bytes:
+        content = self.files[path]
+        return host.code(f"/{path}") if content == _ON_REQUEST else content
 
     def _display_path(self, path: str) -> str:
         """Return a file's name in tracebacks: the program's name, plus the path if it has several files."""
@@ -217,7 +223,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         found = self._path(fullname)
         if found is None:
             raise ImportError(f"this program has no module {fullname}", name=fullname)
-        return importlib.util.decode_source(self.files[found[0]]) if found[0] else ""
+        return importlib.util.decode_source(self._source(found[0])) if found[0] else ""
 
     def get_code(self, fullname: str) -> CodeType:
         found = self._path(fullname)
@@ -228,7 +234,7 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
             return compile(b"", self._display_path(path), "exec", dont_inherit=True)
         if self.is_large and (kept := _compiled_by_host(path, self._display_path(path))) is not None:
             return kept
-        return compile(self.files[path], self._display_path(path), "exec", dont_inherit=True)
+        return compile(self._source(path), self._display_path(path), "exec", dont_inherit=True)
 
     def exec_module(self, module: ModuleType) -> None:
         assert module.__spec__ is not None

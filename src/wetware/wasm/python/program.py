@@ -7,7 +7,8 @@ Invariants:
 2. The files are encoded once for all processes. A frequently run program skips `load`: its processes start
    from an image taken after an earlier `load`, which had received no process data except the name. An image
    with preloaded modules does not even have that (`preloading.py`).
-3. The program's modules are compiled once for all processes (`module_code.py`).
+3. The program's modules are compiled once for all processes (`module_code.py`). Only a few sources are passed
+   to `load` (`_files_to_load`), so packages that are never imported take none of a process's memory.
 4. A persistent interpreter returns from `run`, and is called again (`go-on`) for each request on its standard
    input. So between requests, its memory is its entire state.
 5. `run` returns the exit code; the guest handles `SystemExit` and exceptions itself. An uncaught
@@ -36,7 +37,7 @@ from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Node, Space, folder_of, 
 from wetware.wasm.wasi2.file_tree import FileTree
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Mapping, Sequence
 
     from wetware.wasm.caller import Caller, Guest
     from wetware.wasm.image_memory import MemoryImage
@@ -60,7 +61,12 @@ LOADS_BEFORE_SNAPSHOT: Final = 3
 MAX_COUNTED_NAMES: Final = 100
 """The maximum number of program names whose `load` calls are counted before the counts are reset."""
 
+MAX_LOADED_SOURCE_BYTES: Final = 128 << 10
+"""The maximum size of the sources that are passed to `load`, apart from the main module."""
+
 _IMPORTS: Final = b".imports"
+_ON_REQUEST: Final = b"\0"
+"""Stands for a source that the guest must request, by its path with a leading slash (`guest.wit`)."""
 _files = list_of(tuple_of(encoded_text, encoded_text))
 _arguments = list_of(text)
 _environment = list_of(tuple_of(text, text))
@@ -91,6 +97,21 @@ def _is_snippet_runner(main: bytes) -> bool:
     )
 
 
+def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+    """Return all files, but with content only for the main module and the smallest sources.
+
+    The guest reads data files through its file system.
+    """
+    passed, space = {}, MAX_LOADED_SOURCE_BYTES
+    for name, content in sorted(files, key=lambda file: len(file[1])):
+        if name in (MAIN.encode(), _IMPORTS):
+            passed[name] = content
+        elif name.endswith(b".py"):
+            space -= len(content)
+            passed[name] = content if space >= 0 else _ON_REQUEST
+    return [(name, passed.get(name, b"")) for name, _ in files]
+
+
 def _result_of(fiber: Guest) -> tuple[int, bool] | None:
     """Return a process's exit code and whether it ran out of memory, or None if it is idle."""
     result: tuple[int, bool] | None = decode(ctypes.addressof(fiber.keep.result), fiber, fiber.context)
@@ -112,7 +133,7 @@ class PythonProgram(InstanceProgram):
 
     __slots__ = (
         *("_image", "_loaded", "_loads", "_own_files", "_preloaded", "_source", "_unnamed"),
-        *("encoded", "modules", "reads_first", "runner"),
+        *("_by_name", "_to_load", "encoded", "modules", "reads_first", "runner"),
     )
 
     def __init__(
@@ -145,12 +166,18 @@ class PythonProgram(InstanceProgram):
         self._source: ModuleSource | None = self.modules
         self.reads_first = _is_snippet_runner(files.get(MAIN, b""))
         self._own_files: Node | None = None
+        self._to_load: list[tuple[bytes, bytes]] | None = None
+        self._by_name: dict[bytes, bytes] | None = None
 
     def share(self, other: PythonProgram) -> None:
         """Reuse another program's files and their compiled code."""
         self.encoded, self.modules, self._source = other.encoded, other.modules, other._source
 
     def module_code(self, asker: Waker, path: str) -> bytes | None:
+        if path.startswith("/"):
+            if self._by_name is None:
+                self._by_name = dict(self.encoded)
+            return self._by_name.get(path[1:].encode(errors="replace"), b"").decode().encode("latin-1")
         return b"" if self._source is None else self._source.take(asker, path)
 
     def take_module_code(self, source: ModuleSource) -> None:
@@ -241,9 +268,11 @@ class PythonProgram(InstanceProgram):
 
     def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
         context = fiber.context
+        if self._to_load is None:
+            self._to_load = _files_to_load(self.encoded)
         fiber.keep = call = Call(
             [
-                _files(self.encoded, fiber, context),
+                _files(self._to_load, fiber, context),
                 text(MAIN, fiber, context),
                 text(self.name_of(fiber), fiber, context),
             ],
