@@ -2,6 +2,7 @@
 
     ROOT/sessions/DIGEST        a name, its account, the session's CID, and its expiry time
     ROOT/sessions/DIGEST.lock   held by the interpreter that is using the name, and will save it again
+    ROOT/sessions.names/        the names of each session (`name_index.py`)
     ROOT/sessions.sweep         the time of the next scan for expired sessions
 
 Invariants:
@@ -19,7 +20,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import time
 from dataclasses import dataclass
 from hashlib import blake2b
@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.base.locks import lock, one_at_a_time
 from wetware.base.secret_files import write_private
 from wetware.errors import LocalError
+from wetware.sandbox.snapshots.name_index import NameIndex
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
 
@@ -99,6 +100,7 @@ class KeptSessions:
         self._max_bytes = max_bytes
         self._folder = store.root / _FOLDER
         self._folder.mkdir(mode=0o700, exist_ok=True)
+        self._index = NameIndex(self._folder)
 
     def _path(self, name: str) -> Path:
         if not name or len(name) > _MAX_NAME_LENGTH or not name.isprintable():
@@ -124,18 +126,22 @@ class KeptSessions:
 
     def lock(self, name: str) -> SessionLock:
         """Lock a session name for exclusive use. Raises `LocalError` if it is already in use."""
-        return SessionLock(self._path(name).with_suffix(".lock"), name)
+        path = self._path(name).with_suffix(".lock")
+        if not path.exists():
+            with one_at_a_time(self._folder), self._index.changing():
+                path.touch()
+        return SessionLock(path, name)
 
     def all(self) -> list[KeptSession]:
         """Return all sessions, newest first."""
-        found = [session for path in self._paths() if (session := self._read(path)) is not None]
+        found = [session for path in self._index.records() if (session := self._read(path)) is not None]
         return sorted(found, key=lambda session: (-session.saved, session.name))
 
     def find(self, name: str) -> KeptSession:
         """Return the session with this name or CID. Raises `NoSessionError`."""
         session = self._read(self._path(name))
         if session is None:
-            with contextlib.suppress(LocalError):  # scan all records only if the name is a CID
+            with contextlib.suppress(LocalError):  # the name is not a CID
                 session = self._with_cid(BlobCid.parse(name))
         if session is None:
             raise NoSessionError(f"no saved session is named {name!r}")
@@ -144,15 +150,11 @@ class KeptSessions:
     def _with_cid(self, cid: BlobCid) -> KeptSession | None:
         """Return the latest session with this CID, without reading the manifests of the others."""
         wanted, found = str(cid).encode(), []
-        for path in self._paths():
+        for path in self._index.candidates(cid):
             with contextlib.suppress(OSError):
                 if wanted in path.read_bytes() and (each := self._read(path)) and each.cid == cid:
                     found.append(each)
         return max(found, key=lambda session: session.saved, default=None)
-
-    def _paths(self) -> list[Path]:
-        with os.scandir(self._folder) as entries:
-            return [self._folder / entry.name for entry in entries if "." not in entry.name]
 
     def put(
         self, cid: BlobCid, name: str = "", expires: float = 0.0, *, new: bool = False, forked: bool = False
@@ -183,8 +185,11 @@ class KeptSessions:
                 content["forked"] = True
             if 0 < expires < self._next_sweep():
                 self._schedule_sweep(expires)
-            write_private(path, json.dumps(content).encode(), replace=True)
+            with self._index.changing():
+                self._index.add(cid, path)
+                write_private(path, json.dumps(content).encode(), replace=True)
             if before is not None and before.cid != cid:
+                self._index.discard(before.cid, path)
                 self._remove_if_unnamed(before.cid)
             self._remove_expired()
 
@@ -203,16 +208,15 @@ class KeptSessions:
         if time.time() < self._next_sweep():
             return
         earliest = time.time() + _SWEEP_INTERVAL_SECONDS
-        for path in self._paths():
+        for path in self._index.records():
             with contextlib.suppress(OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
                 found = json.loads(path.read_bytes())
                 expires = float(found.get("expires", 0))
                 if expires > time.time():
                     earliest = min(earliest, expires)
                 elif expires > 0:
-                    path.unlink()
                     owner = KeptSessions(self._store, found["owner"])
-                    owner._remove_if_unnamed(BlobCid.parse(found["cid"]))
+                    owner._remove_record(path, BlobCid.parse(found["cid"]))
         self._schedule_sweep(earliest)
 
     def remove(self, name: str) -> BlobCid | None:
@@ -222,8 +226,14 @@ class KeptSessions:
         """
         with one_at_a_time(self._folder):
             session = self.find(name)
-            self._path(session.name).unlink(missing_ok=True)
-            return session.cid if self._remove_if_unnamed(session.cid) else None
+            return session.cid if self._remove_record(self._path(session.name), session.cid) else None
+
+    def _remove_record(self, path: Path, cid: BlobCid) -> bool:
+        """Remove a name, and its session unless that has another. Return True if the session was removed."""
+        with self._index.changing():
+            path.unlink(missing_ok=True)
+        self._index.discard(cid, path)
+        return self._remove_if_unnamed(cid)
 
     def _remove_if_unnamed(self, cid: BlobCid) -> bool:
         """Remove a session unless another name refers to it. Return True if it was removed."""
