@@ -1,5 +1,6 @@
 """The `run_python` MCP tool, called through the official MCP client."""
 
+import asyncio
 import os
 import sys
 
@@ -35,6 +36,16 @@ async def test_tool_runs_snippets_and_keeps_sessions_apart(node):
         assert "NameError" in (await called(client, "x", session="b"))["stderr"]
         answer = await called(client, "open('b', 'w').write(open('a').read())", files={"a": "text"})
         assert answer["files"] == {"b": "text"}
+
+
+async def test_call_directly_after_a_cancelled_one_finds_the_session_intact(node):
+    computing = asyncio.Event()
+    async with Client(mcp_server.server(node, capabilities={"started": computing.set})) as client:
+        await called(client, "x = 7", session="a")
+        endless = asyncio.create_task(called(client, "await started()\nwhile True: pass", session="a"))
+        await computing.wait()
+        endless.cancel()
+        assert await called(client, "x", session="a") == {"end": "exited with code 0", "value": "7"}
 
 
 async def test_kept_sessions_survive_a_server_restart(tmp_path):
