@@ -147,7 +147,10 @@ install()
 
 @atexit.register
 def _close() -> None:
-    """Close the node behind `run`. Exit handlers registered after `import wetware` run before this one."""
+    """Close the background node that `wetware.run` uses.
+
+    Exit handlers that were registered after `import wetware` run before this handler.
+    """
     if "wetware.blocking" in sys.modules:
         sys.modules["wetware.blocking"].close()
 

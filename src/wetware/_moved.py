@@ -55,7 +55,7 @@ MOVED: Final = {
 
 
 def _new_path(old: str) -> str | None:
-    """Return the new path of a module, or None if neither it nor a package above it has moved."""
+    """Return a module's new import path, or None if neither the module nor a parent package has moved."""
     package = old
     while package:
         if package in MOVED:
@@ -82,7 +82,10 @@ class _Alias:
 
 
 class _MovedFinder:
-    """Runs before the path finder, which would load the modules of a moved package a second time."""
+    """An import finder that resolves old module paths to the modules at their new paths.
+
+    It runs before the standard path finder, which would load a second copy of a moved package's modules.
+    """
 
     def find_spec(
         self,

@@ -292,7 +292,10 @@ class ClusterClient(RemoteWorkMethods):
         return {peer: (session, by) for peer, session, by in reached if not by.is_closed}
 
     async def another(self, silent: PeerId) -> NodeLogin | None:
-        """Log in to any node except the unresponsive one. Return None if none is reached in time."""
+        """Log in to any node except the unresponsive node `silent`.
+
+        Return None if none is reached in time.
+        """
         if self._search is not None:
             with contextlib.suppress(WetwareError):
                 found = await self._search.find(FAILOVER_TIMEOUT, lost=silent)

@@ -422,7 +422,7 @@ class Cluster:
 
     @property
     def membership(self) -> Membership:
-        """The membership protocol, for code that builds on it."""
+        """The gossip membership protocol of this node, for code that needs direct access to it."""
         return self._running.membership
 
     @property

@@ -62,7 +62,7 @@ def grant_names() -> frozenset[str]:
 
 
 class GuestsWithFeatures(Guests):
-    """Adds the attributes to `Node.guests` that programs written for earlier versions use.
+    """Extends `Node.guests` with attributes that are kept for backward compatibility.
 
     wetware itself does not use these attributes: extensions receive their dependencies as arguments.
     """

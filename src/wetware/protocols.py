@@ -24,7 +24,7 @@ __all__ = ["DataAccess", "ProcessHandle", "WorkAccess"]
 
 
 class DataAccess(Protocol):
-    """A `Node`, a `ClusterClient` or a `RemoteNode`."""
+    """An object that provides the key-value store and blobs: `Node`, `ClusterClient` or `RemoteNode`."""
 
     @property
     def store(self) -> Store:
@@ -36,7 +36,7 @@ class DataAccess(Protocol):
 
 
 class WorkAccess(DataAccess, Protocol):
-    """A `Node` in a cluster, a `ClusterClient` or a `RemoteNode`."""
+    """Access to jobs, services and functions: a `Node` in a cluster, `ClusterClient` or `RemoteNode`."""
 
     @property
     def functions(self) -> Functions:
@@ -63,7 +63,7 @@ class WorkAccess(DataAccess, Protocol):
 
 
 class ProcessHandle(Protocol):
-    """A `Process` or a `RemoteProcess`."""
+    """The methods that a local `Process` and a `RemoteProcess` have in common."""
 
     def kill(self) -> Awaitable[None]:
         """Kill the process and its descendants."""

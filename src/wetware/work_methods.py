@@ -77,7 +77,7 @@ class WorkMethods:
 
 
 class RemoteWorkMethods(WorkMethods):
-    """`WorkMethods` over a session on another node."""
+    """Implements `WorkMethods` through a session on a remote node."""
 
     async def repeat(self, question: Callable[[RemoteNode], Awaitable[T]]) -> T:
         """Send an idempotent request to a node."""

@@ -40,7 +40,7 @@ def core_counts(available: int) -> list[int]:
 
 
 async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
-    """Measure the busy workload on one node and on three."""
+    """Measure a CPU-bound workload on a single node and on a cluster of three nodes."""
     cores = core_counts(len(available_cpus()))
     processes = [1, 2, 8] if quick else [1, 2, 4, 8, 32]
     rounds, part = (2, 2) if quick else (3, 1)
@@ -97,7 +97,7 @@ async def busy_workload(folder: Path, *, quick: bool, say: Callable[[str], None]
 async def _measure(
     spawn: Spawn, pids: Sequence[int], cores: Sequence[int], count: int, work: int, rounds: int
 ) -> dict[tuple[int, int], list[float]]:
-    """Return the seconds of each round, by processor count and amount of work."""
+    """Return the duration of each round in seconds, keyed by CPU count and amount of work."""
 
     def variant(processors: int, turns: int) -> Callable[[], Any]:
         async def run() -> float:

@@ -109,7 +109,7 @@ async def contention(_folder: Path, *, quick: bool, say: Callable[[str], None]) 
 
 @contextlib.asynccontextmanager
 async def _serve_site(found: Path, pages: int) -> AsyncIterator[str]:
-    """Serve the site to crawl, and yield the grant that lets nodes reach it."""
+    """Serve the website that the crawler visits, and yield the HTTP grant that lets nodes reach it."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-u", "-c", _SITE_SCRIPT, str(pages)), cwd=found / "site", stdout=PIPE
     )
@@ -138,9 +138,10 @@ def _observations_since(before: dict[str, Any], now: dict[str, Any]) -> dict[str
 async def _crawl(
     found: Path, fleet: Fleet, notes: Sequence[Path]
 ) -> tuple[float, Sequence[Threads], list[dict[str, Any]]]:
-    """Run the crawl.
+    """Run the crawler benchmark.
 
-    Returns its duration in seconds, the nodes' threads during that time, and the nodes' earlier observations.
+    Return its duration in seconds, the statistics of the nodes' threads during the crawl, and the
+    observations that the nodes had recorded before it.
     """
     folder = notes[0].parent
     command = [str(found / "crawler" / "crawl.py"), "http://www.site.test/", "--delay", "0"]
@@ -172,7 +173,7 @@ async def _crawl(
 
 
 async def _wait_for_last_page(told: asyncio.StreamReader) -> bool:
-    """Wait for the last page. Return False if the crawl exits without reporting it."""
+    """Wait until the crawler reports its last page. Return False if it exits before that."""
     while line := await told.readline():
         if (progress := _PROGRESS.search(line)) and progress[1] == progress[2]:
             return True
@@ -203,7 +204,7 @@ def _thread_state_table(threads: Sequence[Threads], names: dict[int, str], secon
 
 
 def _longest_turns_table(observed: Sequence[dict[str, Any]]) -> Table:
-    """Tabulate the longest event loop turns of the nodes, including node and worker startup."""
+    """Tabulate the nodes' longest event loop iterations, including node and worker startup."""
     longest: dict[str, tuple[float, float, float]] = {}
     for one in observed:
         for name, (count, seconds, most) in one["turns"].items():

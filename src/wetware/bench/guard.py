@@ -46,15 +46,15 @@ Counts = Mapping[str, Mapping[str, float]]
 
 
 def interpreter_description() -> str:
-    """Describe the interpreter that the counts depend on.
+    """Describe the Python interpreter, since the measured operation counts depend on it.
 
-    That is Python's minor version, and whether the cores are compiled.
+    The description has Python's minor version, and whether the core modules are compiled to native code.
     """
     return f"{sys.version_info.major}.{sys.version_info.minor}{' compiled' if is_compiled() else ''}"
 
 
 async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Section:
-    """Measure the counts and compare them with the committed ones."""
+    """Measure the operation counts of each benchmark case, and compare them with the committed baseline."""
     section = Section(
         "guard",
         "Guard",
@@ -91,7 +91,7 @@ def find_regressions(found: Counts, committed: Counts) -> list[str]:
 
 
 async def measure_counts(*, instructions: bool, say: Callable[[str], None]) -> dict[str, dict[str, float]]:
-    """Count the work of all cases, each in a separate process."""
+    """Measure the operation counts of all benchmark cases, each in a separate process."""
     found = cast("dict[str, dict[str, float]]", json.loads(await _run()))
     if instructions:
         for name, ours in found.items():
@@ -110,7 +110,7 @@ async def _count_instructions(name: str, runs: int) -> int:
 
 
 async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
-    """Return the counting program's stdout, or its stderr if it runs under another program."""
+    """Run the counting program and return its stdout, or its stderr if `below` names a wrapper command."""
     process = await asyncio.create_subprocess_exec(
         *(*below, sys.executable, "-m", "wetware.bench.guard_counts", *words),
         env={**os.environ, "PYTHONHASHSEED": "0"},
@@ -124,7 +124,7 @@ async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
 
 
 def _write(*, quick: bool) -> None:
-    """Write this interpreter's counts, keeping the old instruction counts if none were measured."""
+    """Save this interpreter's counts as the baseline. Unmeasured instruction counts keep their old values."""
     known = json.loads(BASELINE_PATH.read_text(encoding="utf-8")) if BASELINE_PATH.exists() else {}
     found = asyncio.run(
         measure_counts(instructions=not quick and shutil.which("valgrind") is not None, say=print)

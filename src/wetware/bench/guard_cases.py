@@ -63,7 +63,7 @@ class _Echo(Signer_Server):
 
 @asynccontextmanager
 async def _message_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
-    """Write a struct with texts and a list, and read it back."""
+    """Encode a Cap'n Proto struct with text fields and a list, and decode it again."""
 
     async def run(count: int) -> None:
         for number in range(count):
@@ -180,7 +180,7 @@ async def _raft_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
 
 @asynccontextmanager
 async def _durable_log_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Make entries durable one at a time."""
+    """Append entries to the Raft log, syncing each one to disk before the next."""
     log = DurableLog.open(folder)
     log.save(HardState(1, 1, 1), snapshot=Snapshot.founding([1]))
     at = 1
@@ -243,7 +243,7 @@ async def _membership_case(_folder: Path, traffic: Traffic) -> AsyncIterator[Run
 
 @asynccontextmanager
 async def _topic_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
-    """Publish messages on one node and receive them on another, using only their cores."""
+    """Publish messages on one node and receive them on another, using only the I/O-free state machines."""
     quota = Quota({"topics": 10, "waiting bytes": 1 << 20})
     here, there = (
         Topics(PeerId.from_public_key(bytes([number]) * 32), lambda: 7, lambda: None) for number in (1, 2)

@@ -38,7 +38,7 @@ _SYSTEM_CALL_NAMES: Final = frozenset(
 
 
 async def counts_of(name: str) -> dict[str, float]:
-    """Return the counts of one case, per run."""
+    """Return the operation counts of one benchmark case, per run."""
     with tempfile.TemporaryDirectory() as folder:
         traffic = Traffic()
         async with CASES[name][1](Path(folder), traffic) as run:

@@ -110,7 +110,7 @@ def cpu_time(pids: Iterable[int]) -> float:
 
 
 def is_compiled() -> bool:
-    """Return whether the hottest modules run as native code, as they do in a wheel."""
+    """Return whether the performance-critical modules are compiled to native code, as in a wheel."""
     core = importlib.import_module("wetware.capnp.rpc.core.connection").__file__ or ""
     return not core.endswith(".py")
 

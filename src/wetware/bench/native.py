@@ -106,7 +106,7 @@ def _variants(program: Program, loaded: Sequence[tuple[Node, Loaded]]) -> dict[s
 async def _compare(
     language: str, ways: dict[str, _Variant], rounds: int, part: int, say: Callable[[str], None]
 ) -> tuple[list[list[Cell]], dict[str, list[float]]]:
-    """Return one row for each program, and each variant's time relative to native."""
+    """Return one table row per program, and the run time of each variant relative to native code."""
     rows: list[list[Cell]] = []
     beside: dict[str, list[float]] = {name: [] for name in ways if "native" in ways and name != "native"}
     for kernel, (about, compiled, python, least) in KERNELS.items():

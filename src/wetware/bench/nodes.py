@@ -52,7 +52,7 @@ class StartedNode:
 
 @dataclass(frozen=True, slots=True)
 class Fleet:
-    """Nodes, and the environment in which `ww` and `wetware.connect` find them."""
+    """The nodes started for a benchmark, and the environment variables with which clients find them."""
 
     nodes: Sequence[StartedNode]
     environment: Mapping[str, str]
@@ -121,7 +121,7 @@ async def _peer(process: Process) -> str:
 
 
 async def stop_process(process: Process, number: int = signal.SIGTERM) -> None:
-    """Stop a process of the measurement and wait for it. Kill it if it ignores the signal."""
+    """Signal a benchmark process to stop, and wait for it. Kill the process if it ignores the signal."""
     if process.returncode is None:
         # `Process.terminate` could reap the process before asyncio does, which causes a warning.
         with contextlib.suppress(ProcessLookupError):

@@ -44,7 +44,7 @@ class Observer:
         threading.Thread(target=self._run, name="observer", daemon=True).start()
 
     def _watch_turns(self) -> None:
-        """Record the count, total duration and maximum duration of the event loop's turns."""
+        """Record the count, total duration and maximum duration of the event loop's iterations."""
         handles: Any = asyncio.Handle
         run = handles._run  # noqa: SLF001 - what runs every callback
 
@@ -98,7 +98,10 @@ def _callback_name(callback: Any) -> str:
 
 
 def _code_location(frame: FrameType) -> str:
-    """Return the current function or, if that is in the standard library, its caller in this package."""
+    """Return the innermost wetware function in the call stack of `frame`, with its file.
+
+    If there is no such function, or the thread is in `select`, return the name of the running function.
+    """
     inner = frame.f_code.co_name
     caller: FrameType | None = frame
     while caller is not None and not caller.f_code.co_filename.startswith(_PACKAGE):

@@ -28,7 +28,7 @@ class Table:
 
 @dataclass(frozen=True, slots=True)
 class Chart:
-    """Series over numbers (a line chart) or over names (a bar chart).
+    """A line chart of series with numeric x values, or a bar chart of series with named categories.
 
     Attributes:
         series: the points of each line, or the bar heights of each group, by name.

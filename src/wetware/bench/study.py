@@ -26,9 +26,9 @@ PARTS: Final = {  # name: (module, function); the function receives a directory 
 
 
 async def measure(names: Sequence[str], *, quick: bool, say: Callable[[str], None]) -> dict[str, object]:
-    """Run these parts.
+    """Run the named parts of the benchmark study.
 
-    `say` is called with the progress. The result has `machine_info`, `quick` and `sections`.
+    `say` is called with progress messages. The result has the keys `machine`, `quick` and `sections`.
     """
     facts, sections = machine_info(), []
     with tempfile.TemporaryDirectory() as folder:
@@ -44,7 +44,7 @@ async def measure(names: Sequence[str], *, quick: bool, say: Callable[[str], Non
 
 
 def write(study: dict[str, object], path: Path) -> tuple[Path, Path]:
-    """Write the page, and the figures as JSON next to it. Return both paths."""
+    """Write the HTML report, and a JSON file with the measurements next to it. Return both paths."""
     sections = cast("list[Section]", study["sections"])
     facts = {**cast("dict[str, object]", study["machine"]), "quick": study["quick"]}
     figures = path.with_suffix(".json")

@@ -48,7 +48,10 @@ class ThreadTimes:
     asleep: Counter[str] = field(default_factory=Counter)
 
     def shares(self, seconds: float, looks: int) -> dict[str, float]:
-        """Return each state's share of a period in which `looks` samples were taken."""
+        """Return the fraction of a period that the thread spent in each state.
+
+        The period lasted `seconds`, and `looks` is the number of samples taken in it.
+        """
         awake = {"processor": self.running / seconds, "waits for one": self.delayed / seconds}
         left = max(self.seen / looks - sum(awake.values()), 0.0)
         asleep = self.asleep.total() or 1

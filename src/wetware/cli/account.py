@@ -68,11 +68,11 @@ class Report:
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> Sequence[Block]:
-        """Return the text form."""
+        """Return the report as blocks of text for the terminal."""
         return self.shown
 
     def to_json(self) -> dict[str, object]:
-        """Return the JSON form."""
+        """Return the report as a JSON object."""
         return self.fields
 
 

@@ -121,7 +121,10 @@ class LazyGroup(click.Group):
         return _without_envvar(super().get_help_option(ctx))
 
     def invoke(self, ctx: click.Context) -> object:
-        """Run the command and report its errors here, where the context knows whether `--json` was given."""
+        """Run the command and report any error.
+
+        Errors are reported here because only this context knows whether `--json` was given.
+        """
         try:
             return super().invoke(ctx)
         except click.exceptions.Exit:
@@ -144,7 +147,7 @@ class LazyGroup(click.Group):
 
 
 def _without_envvar(option: click.Option | None) -> click.Option | None:
-    """Prevent an environment variable from setting an option, such as `--help`, that replaces the command."""
+    """Prevent an environment variable from setting an option like `--help`, which skips the command."""
     if option is not None:
         option.allow_from_autoenv = False
     return option

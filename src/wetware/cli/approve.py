@@ -83,7 +83,7 @@ class PendingApprovals:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the pending approval requests."""
         if not self.questions:
             return [Text("no pending approval requests")]
         rows = [
@@ -93,7 +93,7 @@ class PendingApprovals:
         return [Table("questions", ("question", "from", "asks", "for"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the requests."""
+        """Return the pending approval requests as JSON."""
         return {
             "questions": [
                 {"id": each.id, "to": each.to, "by": each.by, "what": str(each), "since": each.since}

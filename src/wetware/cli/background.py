@@ -52,7 +52,7 @@ class DetachedNode:
 
 
 class BackgroundNode:
-    """The node's side of the fork, which notifies the parent command once the node has started."""
+    """The node process after forking into the background. It tells the parent when startup is complete."""
 
     def __init__(self, ready_fd: int) -> None:
         self._ready_fd = ready_fd

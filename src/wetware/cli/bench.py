@@ -36,7 +36,7 @@ class BenchResult:
 
     @property
     def sections(self) -> Sequence[Section]:
-        """The results of each part."""
+        """The results of each part of the benchmark."""
         return cast("Sequence[Section]", self.study["sections"])
 
     @property
@@ -45,7 +45,7 @@ class BenchResult:
         return ExitCode.FAILED if any(section.failed for section in self.sections) else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the tables."""
+        """Return the tables of measurements."""
         from wetware.bench.measuring import load_warning
         from wetware.bench.results import format_cell
 

@@ -88,7 +88,7 @@ all_option = click.option("--all", "everywhere", is_flag=True, help="Use all nod
 async def _blob_stores(
     nodes: Sequence[str], everywhere: bool, options: dict[str, Any]
 ) -> AsyncIterator[list[tuple[str, Blobs]]]:
-    """Yield the short name and blob store of each selected node, starting with the entry node."""
+    """Yield the short name and blob store of each selected node, starting with the connected node."""
     from wetware.cli.fleet import fleet
 
     async with fleet(**options) as cluster:
@@ -205,7 +205,7 @@ def put(
 
 
 def _estimate_size(path: Path) -> int:
-    """Estimate the number of bytes to read."""
+    """Estimate the total size in bytes of the file or directory at `path`."""
     files = (Path(at, name) for at, _, names in os.walk(path) for name in names) if path.is_dir() else (path,)
     return sum(file.stat().st_size for file in files if file.is_file())
 
@@ -319,7 +319,7 @@ class BlobList:
         return [Table("blobs", ("cid", "name", "size", "what", "pinned", "used"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the rows."""
+        """Return the list of blobs as JSON."""
         from wetware.services.blobs.core.blob_cid import BlobCid
 
         return {

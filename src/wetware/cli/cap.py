@@ -48,7 +48,7 @@ on_option = click.option(
 
 @contextlib.asynccontextmanager
 async def _store(on: str | None, options: dict[str, Any]) -> AsyncIterator[Store]:
-    """Yield the capability store of the given node, or of the entry node."""
+    """Yield the capability store of the given node, or by default of the connected node."""
     from wetware.cli.fleet import fleet
     from wetware.services.capstore.store import store_of
 
@@ -73,12 +73,12 @@ class CapabilityList:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the capabilities."""
         rows = [(row.name, str(row.version), row.state) for row in self.rows]
         return [Table("capabilities", ("name", "version", "state"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the rows."""
+        """Return the list of capabilities as JSON."""
         return {"capabilities": [row._asdict() for row in self.rows]}
 
 
@@ -114,7 +114,7 @@ class CapabilityStatus:
         return {"live": ExitCode.OK, "missing": ExitCode.NOT_FOUND}.get(self.state, ExitCode.FAILED)
 
     def blocks(self) -> Sequence[Block]:
-        """Return the state."""
+        """Return the capability's state as text."""
         return [Fields([(self.name, self.state)])]
 
     def to_json(self) -> dict[str, object]:

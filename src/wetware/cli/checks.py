@@ -58,7 +58,7 @@ class Finding:
 def run_check(what: str, survey: ClusterCheckRunner | None = None) -> Finding:
     """Run the named check, and report any error as a finding.
 
-    Cluster checks get their result from `survey`.
+    Checks that need the cluster take their result from `survey`, which runs them together.
     """
     try:
         check = CHECKS[what]

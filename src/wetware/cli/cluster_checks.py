@@ -86,7 +86,7 @@ CLUSTER_CHECKS: Final[dict[str, Callable[[ClusterHealth], Awaitable[Outcome]]]] 
 
 
 class ClusterCheckRunner:
-    """Runs all `CLUSTER_CHECKS` over one connection, when the first outcome is needed.
+    """Runs all `CLUSTER_CHECKS` over one connection, the first time that any result is requested.
 
     Args:
         options: the options of `client_options`. Without peers, the namespace's local nodes are checked.

@@ -46,12 +46,12 @@ class KeyCommandResult:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the description of the change, or only the keys, so that they can be piped."""
+        """Return the description of the change and any keys to show. Keys alone can be piped to a file."""
         shown = [text for _, text in self.keys if text]
         return [Text("\n".join(([self.done] if self.done else []) + shown))]
 
     def to_json(self) -> dict[str, object]:
-        """Return the keys."""
+        """Return the key file's path, the change and the keys as JSON."""
         keys = [{"id": name, **({"key": text} if text else {})} for name, text in self.keys]
         return {"path": self.path, "done": self.done, "keys": keys}
 

@@ -204,7 +204,7 @@ class _RunOptions:
         self.limits = limits_of(given)
 
     async def program(self) -> ProgramSource | Cid:
-        """Read and hash the program once for all nodes, or return its CID if FILE is one.
+        """Read and hash the program once for all nodes. If the FILE argument is a CID, return that CID.
 
         Raises:
             CommandError: the file does not exist, or is not a program.

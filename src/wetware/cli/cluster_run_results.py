@@ -60,7 +60,7 @@ class ExitedProcesses:
 
     @property
     def exit_code(self) -> int:
-        """The exit code for the signal, or else the first non-zero exit code of a process."""
+        """The exit code for the interrupting signal, if any, or else the first non-zero process exit code."""
         return self.interrupted or next((code for *_, end in self.ends if (code := end.exit_status)), 0)
 
     def blocks(self) -> Sequence[Block]:

@@ -69,7 +69,7 @@ class ControlResult:
         return self.code
 
     def blocks(self) -> Sequence[Block]:
-        """Return nothing: success is silent, and errors were already printed."""
+        """Return no output, because success prints nothing and errors have already been printed."""
         return []
 
     def to_json(self) -> dict[str, object]:
@@ -113,7 +113,10 @@ def _apply_to_targets(
 def _without_retry(
     change: Callable[[RemoteProcess], Awaitable[None]],
 ) -> Callable[[Fleet, Target], Awaitable[str]]:
-    """Wrap an operation that must not be retried, because another user may have reversed it meanwhile."""
+    """Wrap an operation so that it is not retried after a lost connection.
+
+    A retry could override another user who has reversed the operation in the meantime.
+    """
 
     async def query(cluster: Fleet, target: Target) -> str:
         process = await cluster.process(target)

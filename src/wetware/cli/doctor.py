@@ -29,7 +29,7 @@ class Health:
 
     @property
     def exit_code(self) -> int:
-        """1 if a finding is "wrong"; "missing" does not count."""
+        """1 if any check has the state "wrong", otherwise 0. The state "missing" is not a failure."""
         return ExitCode.FAILED if any(each.state == "wrong" for each in self.findings) else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:

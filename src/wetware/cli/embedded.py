@@ -175,7 +175,7 @@ async def run_embedded(
 
 
 def _runs_single_module(request: RunRequest) -> bool:
-    """Return whether the node will run a single core module and nothing else."""
+    """Return whether the node will run only one plain WebAssembly module (not a component)."""
     if request.executor or request.serve is not None:
         return False
     from wetware.wasm.loading.module import ModuleKind, kind_of
@@ -246,7 +246,7 @@ async def _load_and_run(
 
 
 def _announce_site(site: Site, interrupts: Interrupts) -> None:
-    """Print a web application's address once it is ready, and make the first signal drain it."""
+    """Print a web application's address once it is ready, and make the first signal stop it gracefully."""
     from wetware.cli.render import note
     from wetware.serving.settings import DRAIN_GRACE_SECONDS
 
@@ -265,7 +265,7 @@ def _announce_site(site: Site, interrupts: Interrupts) -> None:
 
 
 def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
-    """Return a hint about `--grant executor` if a program failed after it requested its session.
+    """Return a hint about `--grant executor` if a failed program had asked the node for its capabilities.
 
     Python programs get no hint, because their interpreter explains a missing grant itself.
     """

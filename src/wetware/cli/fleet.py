@@ -65,7 +65,7 @@ class UnreachableNode:
 
 
 class Fleet:
-    """The nodes of a cluster, as seen by the entry node.
+    """The nodes of a cluster, as seen by the node that the command is connected to (the entry node).
 
     Attributes:
         rows: all nodes.
@@ -103,7 +103,7 @@ class Fleet:
         return [row for row in named or self.rows if matches_conditions(row, conditions)]
 
     async def node(self, row: NodeRow) -> RemoteNode:
-        """Connect to a node through the entry node.
+        """Connect to a node, through the node that the command is already connected to (the entry node).
 
         Raises:
             BrokenError: the node cannot be reached.
@@ -165,7 +165,7 @@ class Fleet:
     async def processes(
         self, rows: Iterable[NodeRow], *, ended: bool = False
     ) -> tuple[dict[str, list[ProcessInfo]], list[UnreachableNode]]:
-        """List each node's processes in pid order. With `ended`, include recently exited processes."""
+        """List each node's processes in pid order. If `ended` is true, include recently exited processes."""
 
         async def query(node: RemoteNode) -> list[ProcessInfo]:
             living = await node.ps()
@@ -178,7 +178,7 @@ class Fleet:
         return await self.query_all(rows, query)
 
     async def reconnecting_process(self, target: Target) -> ReconnectingProcess:
-        """Like `process`, but the returned handle finds the process again if the entry node is lost."""
+        """Like `process`, but return a handle that fails over to another node if the connection is lost."""
         return ReconnectingProcess(self.client, *await self._find(target))
 
     async def process(self, target: Target) -> RemoteProcess:

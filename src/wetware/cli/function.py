@@ -51,7 +51,7 @@ def function() -> None:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of a command, as blocks and as JSON."""
+    """The result of a `ww function` command, as terminal output and as JSON."""
 
     shown: Sequence[Block]
     facts: dict[str, object]
@@ -63,7 +63,7 @@ class Outcome:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the blocks."""
+        """Return the output for the terminal."""
         return self.shown
 
     def to_json(self) -> dict[str, object]:
@@ -87,7 +87,7 @@ def _parse_json_or_text(word: str) -> object:
 
 
 def _read_source(file: str) -> str:
-    """Return the source in a file, or the argument itself if it is the name of a registered function."""
+    """Return the source code in `file`, or `file` itself if it is the name of a registered function."""
     from importlib.util import decode_source
 
     if file.isidentifier() and not Path(file).is_file():

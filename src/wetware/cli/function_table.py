@@ -31,7 +31,7 @@ class FunctionTable:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the functions."""
         rows = [
             (
                 each.name,
@@ -70,11 +70,11 @@ class PartialOutput:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return both streams."""
+        """Return the function's stdout and stderr for display."""
         return [Text(text.removesuffix("\n")) for text in (self.stdout, self.stderr) if text]
 
     def to_json(self) -> dict[str, object]:
-        """Return both streams."""
+        """Return the function's stdout and stderr as JSON."""
         return {"stdout": self.stdout, "stderr": self.stderr, "reason": None}
 
 

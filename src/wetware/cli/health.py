@@ -35,7 +35,7 @@ _PEER_ID: Final = re.compile(rf'(?<!"){PEER_ID_PREFIX}\w{{44}}')
 
 
 def problem(kind: str, title: str, detail: str, *target: str) -> dict[str, Any]:
-    """Return a problem with the fields of those that nodes report (`work/monitor/problems.py`)."""
+    """Build a problem report in the same format as those from nodes (`work/monitor/problems.py`)."""
     return {"kind": kind, "title": title, "detail": detail, "target": target, "since": 0.0}
 
 
@@ -88,7 +88,7 @@ class ClusterHealth:
         return await self._call_with_fallback(partial(_call_monitor, call))
 
     async def _call_with_fallback(self, call: Callable[[RemoteNode], Awaitable[T]]) -> T:
-        """Make an idempotent call to the connected node or, if that is too old, to a newer one."""
+        """Make an idempotent call to the connected node. If that node is too old, use a newer node."""
         client = self.fleet.client
 
         async def attempt(node: RemoteNode) -> T:
@@ -112,7 +112,7 @@ class ClusterHealth:
             raise BrokenError(f"the cluster did not respond within {self.fleet.timeout:g} s") from None
 
     async def work(self) -> dict[str, Any]:
-        """Return the totals and the problems of the work that this account may see."""
+        """Return the totals and problems of the jobs, services and functions visible to this account."""
         return self._report((await self.call_monitor(lambda monitor: monitor.overview())).json)
 
     async def page(self, **query: Any) -> dict[str, Any]:
@@ -138,7 +138,7 @@ class ClusterHealth:
         return status
 
     def store_problems(self, status: Status) -> list[dict[str, Any]]:
-        """Return the problems in a status of the key-value store, causes before their consequences."""
+        """Return the problems in a key-value store status, with causes listed before their effects."""
         found = []
         leaderless = [text for text in status.problems if text.startswith(_NO_LEADER)]
         for text in status.problems:
@@ -163,9 +163,9 @@ class ClusterHealth:
 
     # --- clocks
     async def clock_offsets(self) -> dict[str, tuple[float, float]]:
-        """Return, by peer id, the lowest and the highest possible offset of each node's clock from this one.
+        """Return each node's clock offset from this machine as (lower bound, upper bound), keyed by peer id.
 
-        The bounds differ by the round-trip time. Nodes that are too old or unreachable are omitted.
+        The two bounds differ by the round-trip time. Nodes that are too old or unreachable are omitted.
         """
 
         async def measure(monitor: Monitor) -> tuple[float, float]:
@@ -177,7 +177,10 @@ class ClusterHealth:
 
     # --- everything
     async def overview(self) -> dict[str, Any]:
-        """Return the problems of the store and of work. A part that cannot be read is itself a problem."""
+        """Return the problems of the key-value store and of jobs, services and functions.
+
+        A failure to read either report is returned as a problem too.
+        """
         problems: list[dict[str, Any]] = []
         lost: list[str] = []
         await self.refresh()

@@ -25,11 +25,11 @@ class Help:
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> Sequence[Block]:
-        """Return the text."""
+        """Return the help text for display."""
         return [Text(self.text)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the text."""
+        """Return the help text as JSON."""
         return {"help": self.text}
 
 

@@ -51,7 +51,7 @@ _WASI_PURPOSES = {
 
 @dataclass(frozen=True, slots=True)
 class Inspection:
-    """What a program file declares, found without running it.
+    """The properties of a program file that can be determined without running it.
 
     Attributes:
         name: the file name.

@@ -130,7 +130,7 @@ class AddResult(SilentResult):
         return [Text(f"added {pluralize(self.added, 'job', 'jobs')}{existing}")]
 
     def to_json(self) -> dict[str, object]:
-        """Return the numbers."""
+        """Return the numbers of added and already existing jobs as JSON."""
         return {"added": self.added, "existing": self.existing}
 
 

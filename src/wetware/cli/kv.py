@@ -101,7 +101,7 @@ class Value:
 
     @property
     def exit_code(self) -> int:
-        """0: the key exists."""
+        """Always 0, because this result is returned only if the key exists."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -224,11 +224,11 @@ class Items:
 
     @property
     def exit_code(self) -> int:
-        """0, also for an empty list."""
+        """Always 0, even if the list is empty."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the keys and their versions."""
         return [_table("keys", self.items)]
 
     def to_json(self) -> dict[str, object]:
@@ -325,7 +325,7 @@ class RecoveryResult:
 
     @property
     def exit_code(self) -> int:
-        """0: the new store has started."""
+        """Always 0, because this result is returned only after the new store has started."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:

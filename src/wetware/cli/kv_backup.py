@@ -29,7 +29,7 @@ __all__ = ["BackupResult", "backup", "restore"]
 
 @dataclass(frozen=True, slots=True)
 class BackupResult:
-    """A backup that was written or restored. `version` is the store's version at the end."""
+    """The result of a backup or a restore. `version` is the store's version when the operation ended."""
 
     action: str
     file: Path
@@ -40,11 +40,11 @@ class BackupResult:
 
     @property
     def exit_code(self) -> int:
-        """0: the command has succeeded."""
+        """Always 0, because a failed backup or restore raises an error instead."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return what the backup contains, and the blobs that it lacks."""
+        """Return a summary of the backup's contents, and a list of any missing blobs."""
         summary = self.summary
         content = f"{summary.keys} keys and {summary.blobs} blobs as of {summary.time}"
         return [

@@ -40,7 +40,7 @@ class Status:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table and the problems."""
+        """Return a table of the store's members, followed by any problems."""
         warnings = [Text(f"warning: {problem}") for problem in self.problems]
         if self.store == "etcd":
             members = [(row["name"], row["role"], "yes" if row["reachable"] else "no") for row in self.nodes]
@@ -54,7 +54,7 @@ class Status:
         return [table, *warnings]
 
     def to_json(self) -> dict[str, object]:
-        """Return all fields."""
+        """Return all fields of the status as JSON."""
         return {"store": self.store, "nodes": list(self.nodes), "problems": list(self.problems)}
 
 

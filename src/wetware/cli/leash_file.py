@@ -50,7 +50,9 @@ leash_option = click.option(
 def apply_leash_file(
     http: Http | None, tcp: Tcp | None, rules: Path | None
 ) -> tuple[Any, Any, dict[str, tuple[Leash, object]]]:
-    """Apply a leash file. Return the HTTP grant, the TCP grant, and (leash, object) pairs by name.
+    """Read a file of call policies (leashes), and apply the policies to the granted capabilities.
+
+    Return the HTTP capability, the TCP capability, and a (leash, object) pair for each named object.
 
     Raises:
         CommandError: the file cannot be read, or the call record cannot be written.

@@ -11,7 +11,7 @@ __all__ = ["show_warnings"]
 
 class _NoteHandler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
-        """Print only the message: the logger name means nothing to a user."""
+        """Print only the record's message, because the logger name means nothing to a user."""
         note(record.getMessage())
 
 

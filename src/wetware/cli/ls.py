@@ -32,11 +32,11 @@ class Nodes:
 
     @property
     def exit_code(self) -> int:
-        """0, also for an empty list."""
+        """Always 0, even if the list is empty."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the nodes."""
         rows = [
             (
                 AbbreviatedCell(row.peer, self.short[row.peer]),
@@ -51,7 +51,7 @@ class Nodes:
         return [Table("nodes", ("peer", "server", "host", "address", "meta", "version"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the rows."""
+        """Return the list of nodes as JSON."""
         return {"nodes": [row.to_json() for row in self.rows]}
 
 

@@ -95,9 +95,9 @@ class _Sessions:
     async def run(self, python: Interpreter, source: str, **inputs: Any) -> Result:
         """Run a snippet in a separate task, so that cancelling the call cancels the snippet exactly once.
 
-        anyio repeats a cancellation in every iteration of the event loop. A call that waited for the
-        interruption would keep the loop spinning and starve the interpreter, which is killed if it does not
-        respond in time.
+        anyio delivers a cancellation again in every event loop iteration. Waiting for the snippet to stop in
+        the cancelled task would therefore busy-loop. That would starve the interpreter, which is killed if it
+        does not respond in time.
         """
         task = asyncio.create_task(python.run(source, **inputs))
         self._running.add(task)
@@ -149,8 +149,8 @@ def server(
 ) -> MCPServer[None]:
     """Create an MCP server whose `run_python` tool runs snippets with the grants in `spec`.
 
-    `network` lists the granted hosts and `functions` the signatures of the granted objects, both for the
-    model. With `keep`, sessions outlive the server.
+    `network` lists the granted hosts, and `functions` lists the signatures of the granted objects. Both are
+    shown to the language model. With `keep`, sessions outlive the server.
     """
     sessions = _Sessions(node, spec, keep=keep)
     after = "the next one resumes from the last saved state" if keep else _SESSION_RESET_NOTICE

@@ -84,7 +84,7 @@ class NodeRow:
     def has_store(self) -> bool:
         """Whether the node has a replica of a non-empty store.
 
-        Check this before a query: querying a cluster that has no store would create one.
+        Check this before querying the store, because a query creates a store if the cluster has none.
         """
         from wetware.kv.core.group import ReplicaState
 

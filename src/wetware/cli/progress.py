@@ -21,7 +21,9 @@ INITIAL_DELAY_SECONDS: Final = 0.5
 
 
 class Progress:
-    """The progress line of one transfer, shown if stderr is a terminal and removed when the block exits.
+    """A progress line for one transfer.
+
+    The line is shown only if stderr is a terminal, and is erased when the `with` block exits.
 
     Args:
         what: a description of the transfer, such as `sending data`.

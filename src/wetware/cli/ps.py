@@ -130,7 +130,8 @@ def process_json(row: NodeRow, info: ProcessInfo) -> dict[str, object]:
 def in_tree_order(infos: Iterable[ProcessInfo]) -> list[tuple[str, ProcessInfo]]:
     """Return one node's processes in tree order, each with the branch lines to draw before its pid.
 
-    A process whose parent is not listed is a root: this account may be unable to see the parent.
+    A process whose parent is not in the list is shown as a root. This happens if the account is not allowed
+    to see the parent.
     """
     by_pid = {info.pid: info for info in infos}
     children: dict[int, list[ProcessInfo]] = {}

@@ -34,7 +34,7 @@ class Removal:
         return ExitCode.NOT_FOUND if self.missing else ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the names that were not found. Success prints nothing."""
+        """Return a message for the names that were not found. If all were removed, there is no output."""
         return [Fields([(name, "not found") for name in self.missing])] if self.missing else []
 
     def to_json(self) -> dict[str, object]:

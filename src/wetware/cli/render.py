@@ -41,7 +41,7 @@ _CONTROL_CHARACTERS = "[\x00-\x09\x0b-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u20
 def escape_controls(text: str) -> str:
     r"""Escape every control character except newline, as in `\x1b`.
 
-    Names in modules, paths and trap messages are untrusted.
+    This protects the terminal from untrusted text, such as names in modules, paths and trap messages.
     """
     return re.sub(_CONTROL_CHARACTERS, lambda found: found[0].encode("unicode_escape").decode("ascii"), text)
 

@@ -70,7 +70,7 @@ class Result(Protocol):
 
     @property
     def stream(self) -> Literal["stdout", "stderr"]:
-        """The stream to print the result on: stderr if stdout belongs to a guest."""
+        """The stream to print the result on. This is stderr if a guest program is writing to stdout."""
 
     def blocks(self) -> Sequence[Block]:
         """Return the human-readable parts of the result, from top to bottom."""
@@ -100,7 +100,7 @@ class SilentResult:
         return "stderr"
 
     def blocks(self) -> Sequence[Block]:
-        """Return nothing: the output was already printed, or success is silent."""
+        """Return no output, because it was already printed or the command prints nothing on success."""
         return []
 
     def to_json(self) -> dict[str, object]:

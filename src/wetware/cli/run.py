@@ -167,7 +167,7 @@ def run(
 
 
 def write_summary(file: TextIO | None, content: dict[str, object]) -> None:
-    """Write the summary, or an error instead of it, to the `--json-file` if there is one.
+    """Write the run's summary or error to the `--json-file`, if that option was given.
 
     Raises:
         CommandError: the summary cannot be written, for example on a full disk.

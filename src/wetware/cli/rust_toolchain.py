@@ -129,10 +129,10 @@ def _compile(rust: Rust, source: Path | None, folder: Path, output: Path) -> Non
 
 
 def _rustc_flags() -> str:
-    """Return the user's compiler flags, plus one that keeps crate paths out of the program.
+    """Return the user's compiler flags, plus a flag that removes local crate paths from the binary.
 
-    The project's own files already have relative paths. This variable has the lowest precedence of cargo's
-    flag variables, and cargo splits it at spaces.
+    The project's own files need no such flag, because their paths are relative. Of cargo's environment
+    variables for flags, the one used here has the lowest precedence, and cargo splits its value at spaces.
     """
     flags = os.environ.get("CARGO_BUILD_RUSTFLAGS", "")
     home = os.environ.get("CARGO_HOME") or str(Path.home() / ".cargo")

@@ -12,7 +12,9 @@ __all__ = ["with_packages"]
 
 
 def with_packages(program: Path | bytes, name: str) -> Path | bytes:
-    """Bundle a Python file with the packages in its script block. Return any other program unchanged.
+    """Bundle a Python file with the packages that its `# /// script` header lists.
+
+    Any other program is returned unchanged.
 
     Args:
         program: the program's path, or the bytes that `read_program` returned.

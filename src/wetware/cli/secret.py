@@ -81,11 +81,11 @@ class SecretNames:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the secret names."""
         return [Table("secrets", ("name",), [(name,) for name in self.names])]
 
     def to_json(self) -> dict[str, object]:
-        """Return the names."""
+        """Return the secret names as JSON."""
         return {"secrets": list(self.names)}
 
 

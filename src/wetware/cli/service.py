@@ -131,7 +131,7 @@ def _replica_row(copy: CopyState) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class Services:
-    """A list of services, or the replicas of one."""
+    """A list of services, or a list of the replicas of one service."""
 
     services: Sequence[ServiceState]
     copies: bool = False
@@ -139,7 +139,7 @@ class Services:
 
     @property
     def exit_code(self) -> int:
-        """Always 0, regardless of their state."""
+        """Always 0, regardless of the state of the services."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -170,7 +170,7 @@ class ServiceResult(SilentResult):
 
     @property
     def stream(self) -> Literal["stdout", "stderr"]:
-        """The addresses go to stdout, for scripts."""
+        """Always stdout, so that scripts can read the printed addresses."""
         return "stdout"
 
     def to_json(self) -> dict[str, object]:
@@ -306,7 +306,7 @@ def ls(*, name: str | None, **options: Any) -> Services:
 
 @dataclass(frozen=True, slots=True)
 class Output:
-    """The output of replicas, by number."""
+    """The captured output of a service's replicas, keyed by replica number."""
 
     texts: Mapping[int, str]
     stream: Literal["stdout", "stderr"] = "stdout"

@@ -46,7 +46,7 @@ DEFAULT_FRESH_PROCESSES = 8
 
 
 def serving_options(command: F) -> F:
-    """Add the options to a command; `pop_serving_options` reads them."""
+    """Add `--serve` and its related options to a command. `pop_serving_options` reads their values."""
     for option in reversed(_OPTIONS):
         command = option(command)
     return command

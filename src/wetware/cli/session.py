@@ -80,7 +80,7 @@ def _store(blobs: Path | None) -> BlobStore:
 
 @contextlib.contextmanager
 def _saved_sessions(blobs: Path | None) -> Iterator[KeptSessions]:
-    """Yield the saved sessions, converting an unknown name to a "not found" command error."""
+    """Yield the store of saved sessions. An unknown session name becomes a "not found" command error."""
     from wetware.sandbox.snapshots.kept_sessions import KeptSessions, NoSessionError
 
     try:
@@ -123,7 +123,7 @@ class SessionList:
         return [Table("sessions", ("name", "size", "saved", "cid"), rows)]
 
     def to_json(self) -> dict[str, object]:
-        """Return the rows."""
+        """Return the list of saved sessions as JSON."""
         return {"sessions": [_row(row) for row in self.rows]}
 
 
@@ -150,7 +150,7 @@ class SessionDetails:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the fields, one per line."""
+        """Return the session's details, one field per line."""
         found, files = self.description, [file for file in self.description.files if file.content is not None]
         return [
             Fields(
@@ -205,7 +205,7 @@ class NamedSession:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the name."""
+        """Return the session's new name."""
         return [Text(self.name)]
 
     def to_json(self) -> dict[str, object]:

@@ -390,7 +390,7 @@ async def _watch_key_file(log: Log, cluster: Cluster, path: Path) -> None:
 
 @contextlib.contextmanager
 def _handle_signals(stop: asyncio.Future[signal.Signals], grace: float) -> Any:
-    """Handle the signals: the first sets `stop`, and the second ends this process immediately."""
+    """Install signal handlers. The first signal sets `stop`, and a second one exits immediately."""
     loop = asyncio.get_running_loop()
 
     def receive(number: signal.Signals) -> None:

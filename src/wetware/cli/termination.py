@@ -36,7 +36,7 @@ def install() -> None:
 
 
 def exit_code(interrupted: int) -> int:
-    """Return 128 plus the number of the signal received here, or `interrupted` if there was none."""
+    """Return 128 plus the number of the received termination signal, or `interrupted` if none arrived."""
     return 128 + _received_signals[0] if _received_signals else interrupted
 
 

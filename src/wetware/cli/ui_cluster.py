@@ -31,7 +31,7 @@ MIN_SAMPLE_SECONDS: Final = 1.0
 
 
 class ClusterViews:
-    """Builds the JSON of the views, and acts on processes."""
+    """Builds the JSON for the web UI's cluster pages, and performs the UI's actions on processes."""
 
     def __init__(self, health: ClusterHealth) -> None:
         self._health = health

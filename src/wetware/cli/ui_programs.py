@@ -23,7 +23,7 @@ _APPROVAL_CLOSED_MESSAGE: Final = "that approval request is no longer open"
 
 
 class ProgramViews:
-    """The approval requests addressed to this user, and the leashes of their programs on this machine.
+    """Provides the web UI with this user's approval requests and local capability proxies (leashes).
 
     Args:
         doors: the control sockets of the programs.
@@ -76,7 +76,7 @@ class ProgramViews:
             raise LocalError(_APPROVAL_CLOSED_MESSAGE)
 
     async def revoke(self, key: str) -> None:
-        """Revoke a leash by its key in `state`, or all leashes if the key is empty."""
+        """Revoke the capability proxy (leash) that `state` lists under `key`. An empty key revokes all."""
         program, _, leash = key.partition("/")
         sockets = [each for name, each in self._found.items() if program in ("", name)]
         await asyncio.gather(*(each.leashes.revoke(id=leash) for each in sockets))

@@ -87,7 +87,7 @@ class _Views:
 
 
 class Page:
-    """Answers the requests of the page.
+    """Handles the HTTP requests of the web UI.
 
     Args:
         cluster: the cluster to show, if there is one.
@@ -237,7 +237,7 @@ class Page:
         return {}
 
     def _action(self, fields: Mapping[str, Any]) -> Awaitable[None]:
-        """Validate a request for an action, and return the action without starting it."""
+        """Validate a request for a UI action, and return the action without running it."""
         what = fields["what"]
         if self._programs is not None and what == "answer":
             reason = str(fields.get("reason") or "")

@@ -86,12 +86,12 @@ class WorkItemRef(NamedTuple):
 
     @classmethod
     def parse(cls, fields: Mapping[str, Any]) -> WorkItemRef:
-        """Read a subject from the fields of a request."""
+        """Parse a reference to a job, function, service or schedule from the fields of a request."""
         return cls(*(str(fields.get(name, "")) for name in cls._fields))
 
 
 class _OperatorAccess:
-    """Reaches the work of another account, which nodes allow only with the grant "all"."""
+    """Gives an operator access to another account's work. Nodes allow this only with the grant "all"."""
 
     def __init__(self, health: ClusterHealth, account: str) -> None:
         self._health = health
@@ -114,7 +114,7 @@ class _OperatorAccess:
 
 
 class WorkViews:
-    """Builds the JSON of the views.
+    """Builds the JSON for the web UI's pages about jobs, services, functions and schedules.
 
     Args:
         health: the cluster.
@@ -139,7 +139,7 @@ class WorkViews:
         return await self._access(subject).work(lambda records: records.get(key))
 
     async def describe(self, subject: WorkItemRef) -> dict[str, Any]:
-        """Return the details of a subject. Raises `NotFoundError`."""
+        """Return the details of a job, function, service or schedule. Raises `NotFoundError`."""
         views = {
             "job": self._job,
             "function": self._function,
@@ -308,7 +308,7 @@ class WorkViews:
         }
 
     async def summary(self) -> dict[str, Any]:
-        """Return one line for each of this account's services and queues. It also works with old nodes."""
+        """Return a one-line summary of each of this account's services and queues, even from old nodes."""
         client, rows = self._health.fleet.client, []
         for service in await client.services():
             state = f"{service}, {service.ready} of {service.wished}"
@@ -330,7 +330,10 @@ class WorkViews:
 
     # --- actions
     async def answer(self, subject: WorkItemRef, address: str, text: str) -> None:
-        """Answer a function's `expect` as `ww function answer` does: with JSON, or else with the text."""
+        """Send an answer to a function that waits in `expect`, like `ww function answer`.
+
+        `text` is parsed as JSON if possible, and is otherwise sent as a string.
+        """
         try:
             value = json.loads(text)
         except (ValueError, RecursionError):
@@ -338,7 +341,10 @@ class WorkViews:
         await Functions(self._access(subject)).answer(address, value)
 
     async def act(self, action: str, subject: WorkItemRef) -> None:
-        """Apply one of `WORK_ACTIONS`. Raises `LocalError` if it does not apply to the subject's state."""
+        """Apply one of `WORK_ACTIONS` to a work item.
+
+        Raises `LocalError` if its state does not allow that.
+        """
         queue, name, changed = self._queue(subject), subject.name, 1
         match subject.kind, action:
             case "job", "retry":

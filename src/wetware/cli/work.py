@@ -102,7 +102,7 @@ class Queues:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the queues."""
         states = ("waiting", "running", "done", "failed")
         rows = [
             (name, *(str(count[state]) for state in states), _progress(count))
@@ -144,7 +144,7 @@ class JobList:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the table."""
+        """Return a table of the jobs."""
         rows = [
             (
                 job.key,
@@ -238,7 +238,7 @@ class Output:
         return [Text(text.removesuffix("\n")) for text in texts if text]
 
     def to_json(self) -> dict[str, object]:
-        """Return both streams, and the reason."""
+        """Return the job's stdout, stderr and exit reason as JSON."""
         reason = self.result.reason
         return {
             "stdout": self.result.stdout,
@@ -289,7 +289,7 @@ class RetryResult:
 
     @property
     def exit_code(self) -> int:
-        """Always 0, even if there are none."""
+        """Always 0, even if no job was retried."""
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
@@ -297,7 +297,7 @@ class RetryResult:
         return [Text(f"{pluralize(self.count, 'job', 'jobs')} again")]
 
     def to_json(self) -> dict[str, object]:
-        """Return the number."""
+        """Return the number of retried jobs as JSON."""
         return {"again": self.count}
 
 

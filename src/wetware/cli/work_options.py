@@ -90,7 +90,7 @@ def resource_options(command: F) -> F:
 
 
 def source_options(command: F) -> F:
-    """Add the options of work that runs Python source. `source_spec` reads them."""
+    """Add the options for jobs and functions that run Python source. `source_spec` reads their values."""
     packages = click.option(
         "--package", "packages", multiple=True, help="A package that may be imported. Repeatable."
     )
@@ -150,7 +150,10 @@ async def pop_resource_options(client: ClusterClient, given: dict[str, Any]) -> 
 
 
 async def source_spec(client: ClusterClient, given: dict[str, Any]) -> dict[str, Any]:
-    """Build the spec for `source_options`, omitting empty values. `given` must contain no other options."""
+    """Convert the values of `source_options` to keyword arguments, omitting empty values.
+
+    `given` must not contain any other options.
+    """
     spec = {"files": read_file_options(given.pop("files")), "packages": list(given.pop("packages"))}
     found = {**spec, **await pop_resource_options(client, given), "limits": limits_of(given)}
     return {name: value for name, value in found.items() if value}

@@ -18,9 +18,9 @@ ProgressCallback = Callable[[int, int], None]
 class BlobDistributor:
     """One blob that is being distributed to several nodes.
 
-    The first node downloads it from this program. Once that has started, the others download it from that
-    node and from each other. A node that cannot, for example because it does not know the others, falls back
-    to this program.
+    The first node downloads the blob from this client. Once that download has started, the other nodes
+    download from the first node and from each other. A node that cannot reach the others falls back to
+    downloading from this client.
     """
 
     def __init__(self) -> None:

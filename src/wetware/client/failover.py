@@ -51,7 +51,7 @@ MAX_CONCURRENT_QUERIES: Final = 16
 
 
 class Seen:
-    """A cluster, as one of its nodes sees it.
+    """A view of a cluster through one of its nodes, used to reach the other nodes and place programs.
 
     Args:
         node: a node that has granted the cluster view and a full executor.
@@ -215,7 +215,7 @@ class Roaming:
     async def _missing_fractions(self, left: list[Candidate]) -> dict[str, float]:
         """Return the fraction of the program's files that each node lacks.
 
-        Nodes that do not grant its volumes are removed from `left`.
+        Nodes that do not grant the program's volumes are removed from the candidates in `left`.
 
         Raises:
             NoNodeError: no node grants the volumes.

@@ -66,7 +66,7 @@ class FailoverStore(Store):
 
 
 class FailoverBlobs(Blobs):
-    """The blobs of the node to which a client is connected at the time of each call."""
+    """A blob client that sends each call to whichever node the cluster client is then connected to."""
 
     __slots__ = ("_client",)
 

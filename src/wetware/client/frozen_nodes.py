@@ -44,7 +44,7 @@ class LoggedInClient(Protocol):
         """Return the sessions and their open connections, by peer id."""
 
     async def another(self, silent: PeerId) -> NodeLogin | None:
-        """Return a login at a responsive node other than `silent`, or None if there is no such node."""
+        """Return a logged-in connection to any responsive node except `silent`, or None if there is none."""
 
 
 async def disconnect_frozen_nodes(client: LoggedInClient) -> None:
@@ -65,7 +65,7 @@ async def disconnect_frozen_nodes(client: LoggedInClient) -> None:
 
 
 async def _was_removed(witness: Session, peer: PeerId) -> bool:
-    """Return whether `peer` has been removed from the witness node's view of the cluster."""
+    """Return whether the node `witness` no longer lists `peer` as a member of the cluster."""
     with contextlib.suppress(WetwareError, TimeoutError):
         async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
             found = await witness.view.lookup(selector={"match": {"peer": str(peer)}}, constraints=[])

@@ -18,7 +18,7 @@ __all__ = ["check_limits", "check_revision"]
 
 
 def check_revision(node: RemoteNode, spec: RemoteSpawnSpec) -> None:
-    """Raise `LocalError` if the request needs revision 1 and the node is older."""
+    """Raise `LocalError` if the request needs protocol revision 1, which the node does not support."""
     if node.session.local.revision:
         return
     if spec.get("usage") is not None:

@@ -59,7 +59,9 @@ class Provider:
         self._registration_tasks: dict[str, asyncio.Task[None]] = {}
 
     async def update(self, first: RemoteNode, servers: Mapping[str, int]) -> None:
-        """Register the capability where it is missing. Slow nodes continue in the background.
+        """Register the capability on each node that lacks it.
+
+        Registrations on slow nodes continue in the background after this call returns.
 
         Args:
             first: the node through which the others are reached; another one after a lost connection.
@@ -89,7 +91,7 @@ class Provider:
     async def withdraw(self) -> None:
         """Delete the capability from every store, waiting at most one request timeout.
 
-        An unresponsive node will notice by itself that the provider is gone.
+        A node that does not respond in time later detects on its own that the provider is gone.
         """
 
         async def delete(peer: str) -> None:

@@ -450,7 +450,7 @@ class RemoteNode(RemoteWorkMethods):
     async def introduce(
         self, process: RemoteProcess | ProcessClient | Process_Server, kind: type[C] | None = None
     ) -> Client | C:
-        """Return the capability that a process offers, in a form that programs on this node can use directly.
+        """Return the capability that a process exports, for direct use by programs on this node.
 
         This node reaches the capability over its own connection to the process's node. Calls do not pass
         through the calling program, so the capability stays valid after the caller exits. The capability does
@@ -492,9 +492,9 @@ class RemoteNode(RemoteWorkMethods):
             ) from None
 
     async def ask_patiently(self, question: Awaitable[T]) -> T:
-        """Await a slow request, such as a compilation.
+        """Await a slow request, such as a compilation, without a fixed timeout.
 
-        Keep waiting as long as the node answers other requests.
+        The wait continues for as long as the node still answers other requests.
         """
         waited, asked = 0.0, asyncio.ensure_future(question)
         try:

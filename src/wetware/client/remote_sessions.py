@@ -41,7 +41,7 @@ class RemoteSession(SavedSession):
 
 
 class RemoteSessions:
-    """The sessions of this account at a node.
+    """The saved interpreter sessions that this account has on a remote node.
 
     Args:
         node: the node.

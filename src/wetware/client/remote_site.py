@@ -18,7 +18,7 @@ __all__ = ["RemoteSite", "SiteStream"]
 
 
 class RemoteSite:
-    """A site on another node.
+    """A handle for a web application that runs on a remote node.
 
     Args:
         capability: the site.

@@ -206,7 +206,10 @@ class Supervisor:
         self._changed = asyncio.Event()
 
     async def _next(self, loop: asyncio.AbstractEventLoop) -> Callable[[float], list[Instruction]]:
-        """Return the next event for the core, or a timer event if its deadline comes first."""
+        """Wait for the next event for the state machine.
+
+        If its deadline comes first, return a timer event.
+        """
         wakes = self._core.next_deadline
         try:
             async with asyncio.timeout_at(wakes):
@@ -326,7 +329,10 @@ class _ChildRun:
 
 
 def _fire_and_forget(answer: Any) -> None:
-    """Run an awaitable until it first suspends, then discard it. A kill request has been sent by then."""
+    """Run an awaitable until it first suspends, and then discard it.
+
+    This is enough for a `kill` call, which sends its request before it first suspends.
+    """
     if inspect.iscoroutine(answer):
         with contextlib.suppress(Exception):
             answer.send(None)

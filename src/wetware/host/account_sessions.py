@@ -65,7 +65,7 @@ class AccountSessions:
         self._extras = extras
 
     def make(self, account: PeerId, grant: Grant, *, introduced: bool = False) -> Session_Builder:
-        """Build the session of an account that has logged in, or was introduced by another node."""
+        """Build an account's session, after a direct login or when another node vouches for the account."""
         builder, guests = Session.new(), self._guests()
         held = partial(self._restricted, account, grant)
         peer, builder.local.server, builder.local.host = self._local
@@ -137,9 +137,10 @@ class AccountSessions:
     def prepare_capability(
         self, account: PeerId, grant: Grant, name: str, prepare: Callable[[Any], None]
     ) -> Any:
-        """Create an extra capability for an account, and pass it to `prepare` before it is leashed.
+        """Create an additional capability for an account, and call `prepare` on it before any wrapping.
 
-        Raises `RemoteError` if it is not granted.
+        The capability is then wrapped in the policy's revocable proxy (leash), if any. Raises `RemoteError`
+        if the policy does not grant the capability.
         """
         if name not in grant or name not in self._extras:
             raise RemoteError(f"this node has granted no {name!r} to this account")
@@ -148,9 +149,10 @@ class AccountSessions:
         return self._restricted(account, grant, name, made)
 
     def peering(self, account: PeerId) -> PeeringServer:
-        """Return the `Peering` for a node that has logged in.
+        """Return the node-to-node `Peering` capability for another node that has logged in.
 
-        The accounts that this node introduces get what the policy grants them.
+        That node can request sessions on behalf of its accounts. Each such session gets only what this node's
+        policy grants to the account.
         """
         return PeeringServer(
             self._guests(),

@@ -106,7 +106,7 @@ class PrestartedProcesses:
         return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
     def discard(self, process: Process | None) -> None:
-        """End the fiber of a process whose spawn failed after the fiber was assigned."""
+        """End the pre-started or new fiber that was assigned to a process whose spawn then failed."""
         fiber = getattr(process, "fiber", None)
         if isinstance(fiber, Fiber) and fiber.store:
             fiber.owner = None

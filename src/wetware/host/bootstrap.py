@@ -37,7 +37,7 @@ class NothingOfferedError(BrokenError):
 
 
 class Offer:
-    """Holds the capability that one process offers, and the callers that are waiting for it.
+    """Holds the capability that a process exports, and the callers that are waiting to receive it.
 
     Attributes:
         capability: the offered capability, or None if there is none yet.

@@ -112,7 +112,10 @@ class ClientSession:
         self._executors += 1
 
     def release_executor(self) -> None:
-        """Drop a reference to an executor. After the last one, kill the unreferenced processes."""
+        """Drop a reference to one of this session's executors.
+
+        Dropping the last reference kills every process that has no reference of its own.
+        """
         self._executors -= 1
         if not self._executors:
             for process, holders in list(self._holders.items()):
@@ -126,7 +129,10 @@ class ClientSession:
             self._holders[process] = holders + 1
 
     def release_process(self, process: Process) -> None:
-        """Drop a reference to a process. Kill the process if no references to it or to an executor remain."""
+        """Drop a reference to a process.
+
+        The process is killed once the client references neither the process nor any executor of this session.
+        """
         holders = self._holders.get(process)
         if holders is not None:
             self._holders[process] = holders - 1

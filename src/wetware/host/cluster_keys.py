@@ -73,7 +73,7 @@ class ClusterKeys:
     def reload(self) -> bool:
         """Reload the key from the run-time directory, which may have been emptied and recreated.
 
-        If another process wrote a new key there before the nodes restored theirs, they all adopt the new one.
+        If another process wrote a new key to the recreated directory first, all running nodes adopt that key.
 
         Returns:
             whether the key has changed.

@@ -42,7 +42,7 @@ class ClusterPeers:
         return [peer for peer in self._members() if peer != self.me]
 
     async def peering(self, peer: PeerId) -> Peering:
-        """Return the `Peering` that another node gives to this one.
+        """Return the node-to-node `Peering` capability that the node `peer` grants to this node.
 
         Raises:
             UnreachableError: the node cannot be reached; the message says what was tried.

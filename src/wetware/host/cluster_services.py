@@ -21,7 +21,7 @@ __all__ = ["ClusterServices"]
 
 
 class ClusterServices(Extension):
-    """Grants blobs and the entries of `Cluster.extras`.
+    """The extension that gives sessions access to blobs and to the capabilities in `Cluster.extras`.
 
     Args:
         extras: a factory for each capability, by grant name. Each takes the account.

@@ -30,7 +30,7 @@ __all__ = ["DialledSessions"]
 
 
 class _SessionMembrane(Membrane):
-    """The membrane around one account's sessions on the node `peer`."""
+    """A revocable wrapper (membrane) around the sessions that one account has opened on node `peer`."""
 
     __slots__ = ("__weakref__", "_peer")
 
@@ -49,7 +49,7 @@ class _SessionMembrane(Membrane):
 
 
 class DialledSessions:
-    """The membranes around the sessions that accounts have dialled from this node."""
+    """Keeps the sessions that accounts open from this node to other nodes revocable."""
 
     def __init__(self) -> None:
         # A membrane lives as long as one of its capabilities or calls does.
@@ -58,11 +58,11 @@ class DialledSessions:
         )
 
     def membrane(self, account: PeerId, peer: PeerId) -> Membrane:
-        """Return the membrane for an account's sessions on another node."""
+        """Return the revocable wrapper (membrane) for an account's sessions on another node."""
         return self._membranes.setdefault((account, peer), _SessionMembrane(peer))
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        """Break an account's dialled sessions, and everything that was obtained or passed through them."""
+        """Revoke an account's sessions on other nodes, and every capability that passed through them."""
         for key, membrane in list(self._membranes.items()):
             if key[0] == account:
                 del self._membranes[key]

@@ -132,7 +132,8 @@ class Executor:
     async def start_soon(self, plan: SpawnPlan) -> Process:
         """Like `start`, but retry briefly if the node is full and other processes are likely to end soon.
 
-        Otherwise a caller that spawns many short processes would fail before the loop has seen them end.
+        Without the retry, a caller that spawns many short processes would hit the limit only because the
+        event loop has not yet handled their exits.
         """
         until = 0.0
         while True:
@@ -215,10 +216,10 @@ class Executor:
         return process
 
     def _ancestor_usages(self, plan: SpawnPlan) -> tuple[Usage, ...]:
-        """Return the additional `Usage` objects that a new process's resource use is added to.
+        """Return the additional `Usage` counters to which a new process's resource use is added.
 
-        These are the `Usage` that the spawner passed, the parent's, and the requesting process's. The
-        requesting process may differ from the parent.
+        The counters come from the spawn arguments, from the parent process, and from the process that
+        requested the spawn, which may differ from the parent.
         """
         given, parent, by = plan.get("usage"), plan.get("parent"), plan.get("by")
         if given is None and by is None and (parent is None or parent == INIT_PID):
@@ -234,7 +235,7 @@ class Executor:
     def _fiber(
         self, process: Process, plan: SpawnPlan, limits: Limits, streams: tuple[Input, Output, Output]
     ) -> Fiber | IsolatedGuest:
-        """Create the engine-side object of a new process."""
+        """Create the engine's execution context (fiber) for a new process."""
         program, isolated, wasi = plan["program"], plan.get("isolated"), None
         dirs = granted(plan.get("dirs"))
         if program.uses_native_wasi or dirs:
@@ -288,7 +289,7 @@ class Executor:
             file.begin()
 
     def _runner_of(self, fiber: Fiber | IsolatedGuest) -> Any:
-        """Return the object that runs a fiber: the scheduler or the workers."""
+        """Return the object that runs a fiber: the in-process scheduler, or the isolated worker processes."""
         return self._scheduler if isinstance(fiber, Fiber) else self.workers
 
     @property
@@ -321,7 +322,10 @@ class Executor:
 
     # --- the table and the engine ---
     def apply(self, stimulus: Stimulus) -> None:
-        """Pass a stimulus to the table and carry out its instructions. Raises if the table rejects it."""
+        """Pass an event to the process table, and perform the actions that the table returns.
+
+        Raises an error if the table rejects the event.
+        """
         with self._scheduler.signal_mask:
             instructions = self.table.handle(stimulus)
             if instructions:
@@ -412,10 +416,7 @@ class Executor:
     # --- queries ---
     @property
     def expects_exits(self) -> bool:
-        """Whether some process is likely to leave the table soon.
-
-        That is a process that has used little CPU time and is not blocked.
-        """
+        """Whether any process is likely to exit soon: it has used little CPU time and is not blocked."""
         return any(_is_short_lived(_process(entry).fiber) for entry in self.table)
 
     def _activity(self, entry: Entry) -> Activity:

@@ -69,7 +69,7 @@ MAX_CONCURRENT_FETCHES: Final = 4
 
 
 class ExecutorFacade(Executor_Server):
-    """An executor, restricted to the rights of its holder.
+    """The RPC interface of the executor, restricted to the rights of the client or process that holds it.
 
     Attributes:
         root: the process whose session holds this executor; None if the holder is not a local process.
@@ -112,9 +112,10 @@ class ExecutorFacade(Executor_Server):
             self.client_session.release_executor()
 
     async def _load(self, source: bytes | Cid, elsewhere: BytecodeCache | None = None) -> Program:
-        """Load a program that the holder sent or named. Compilations run one at a time and can be cancelled.
+        """Load a program that the caller has uploaded or identified by CID.
 
-        A program that is already loaded does not wait for the others.
+        Compilations run one at a time and can be cancelled. A program that is already loaded is returned
+        without waiting for other compilations.
         """
         self.check()
         if isinstance(source, Cid) and (ready := self._guests.loader.loaded(source)) is not None:
@@ -140,12 +141,12 @@ class ExecutorFacade(Executor_Server):
         return self._guests.remote_nodes
 
     def check(self) -> None:
-        """Raise `FailedError` if the access of the holder's account was revoked."""
+        """Raise `FailedError` if the account that holds this capability has been revoked."""
         if self.client_session is not None:
             self.client_session.check()
 
     def is_visible(self, entry: Entry | None) -> bool:
-        """Return whether the holder may see a process."""
+        """Return whether the client or process that holds this capability may see a process."""
         if entry is None or entry.pid == INIT_PID:
             return False
         if self.whole:
@@ -212,10 +213,11 @@ class ExecutorFacade(Executor_Server):
             raise
 
     async def _await_session(self, process: Process) -> None:
-        """Let the next program start once this process has requested its session.
+        """Release the start lock once this process has requested its session, has exited, or timed out.
 
-        The Go middleware compiles a program on every start, which takes seconds, and its crawler relies on
-        that delay. If several members join a Raft group at once, all but one are refused and do not retry.
+        This spaces out process starts, as the Go middleware does by compiling each program on every start.
+        Its crawler depends on that delay: if several members join a Raft group at once, all but one are
+        refused and do not retry.
         """
         try:
             for _ in range(MAX_SESSION_POLLS):
@@ -226,9 +228,10 @@ class ExecutorFacade(Executor_Server):
             self._start_lock.release()
 
     async def _isolation_code(self, program: Program, *, asked: bool) -> WorkerCode | None:
-        """Return a program's code for workers, or None if the process does not need isolation.
+        """Return a program's code for an isolated worker process, or None if no isolation is needed.
 
-        The children of an isolated process are isolated too. Otherwise it could escape by spawning one.
+        The children of an isolated process are always isolated. Otherwise a process could escape its
+        isolation by spawning a child.
         """
         if not asked and (self.root is None or not self.root.isolated):
             return None
@@ -361,7 +364,7 @@ class ExecutorFacade(Executor_Server):
 
     # --- saved sessions ---
     def _session_states(self) -> Any:
-        """Return the account's session states. Raises `FailedError` if the holder is not an account."""
+        """Return the account's saved sessions. Raises `FailedError` if no account holds this capability."""
         self.check()
         held = self.client_session
         if held is None or held.account is None or self._guests.states is None:

@@ -45,7 +45,9 @@ log: Final = logging.getLogger("wetware.extensions")
 
 @dataclass(frozen=True, slots=True)
 class ClusterContext:
-    """The part of a cluster that extensions use. The functions work from `Extension.joined` on.
+    """The cluster state and operations that extensions can use.
+
+    The function attributes may be called only once `Extension.joined` has been entered.
 
     Attributes:
         policy: the login policy; it is updated in place when it is reloaded.
@@ -156,10 +158,10 @@ class Extension:
         """Finish the requests in progress. The node accepts no new connections; processes still run."""
 
     async def stop(self) -> None:
-        """Stop starting processes. The executor kills the remaining ones next."""
+        """Stop starting new processes. After this call, the executor kills all remaining processes."""
 
     async def close(self) -> None:
-        """Release everything. No process is running."""
+        """Release all resources. When this is called, all processes have already ended."""
 
 
 def create_extension(factory: Callable[[Guests], Extension], guests: Guests) -> Extension:

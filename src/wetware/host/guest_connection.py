@@ -245,7 +245,7 @@ class GuestConnection:
         self._schedule_delivery()
 
     def _start_grace_timer(self) -> None:
-        """Start the timer that suspends a guest whose handler does not pause it in time."""
+        """Start a timer that forcibly suspends the guest if its pause handler does not pause it in time."""
         self._cancel_grace_timer()
         if self._pause_wanted:
             self._grace = asyncio.get_running_loop().call_later(PAUSE_GRACE_SECONDS, self._suspend)

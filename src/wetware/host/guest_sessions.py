@@ -77,7 +77,7 @@ async def _hold_volumes(_held: Sequence[VolumeServer], process: Process) -> None
 
 
 class Guests:
-    """The capability layer on top of an executor.
+    """Builds the sessions of guest processes, and manages their RPC connections to the node.
 
     Attributes:
         executor: runs the processes.
@@ -176,7 +176,7 @@ class Guests:
                 self.executor.apply(Kill(entry))
 
     def capability(self, process: Process) -> ProcessFacade:
-        """Return a capability for a local process, to pass on or to link to a remote process."""
+        """Return a capability for a local process, which can be passed on or linked to a remote process."""
         return ProcessFacade(ExecutorFacade(self, None), process)
 
     def session(self, process: Process, plan: SpawnPlan) -> Session_Builder:
@@ -222,7 +222,10 @@ class Guests:
         detached: bool = False,
         volumes: Sequence[tuple[str, VolumeServer]] = (),
     ) -> Process:
-        """Spawn a process for the holder of `view`, with the plan's capabilities and the given volumes."""
+        """Spawn a process on behalf of the executor capability `view`.
+
+        The process gets the capabilities in `plan` and the given volumes.
+        """
         client_session = view.client_session
         plan["by"] = view.caller
         if client_session is not None:
@@ -259,8 +262,8 @@ class Guests:
     def _exclude_approval_time(self, process: Process, asking: Client) -> None:
         """Stop a process's deadline clock while its spawner is waiting for a human approval.
 
-        This is not done if the account's policy sets a deadline: the account could claim to be waiting
-        forever.
+        Callers skip this if the account's policy sets a deadline, because the account could evade that
+        deadline by claiming to wait forever.
         """
         deadline = process.fiber.limits.deadline
         if deadline is None or not process.entry.live:
@@ -276,7 +279,7 @@ class Guests:
         self._run(follow_until_exit)
 
     def _retain_detached(self, process: Process, owner: Owner | None) -> None:
-        """Retain a detached process's exit reason and output, and evict the oldest retained processes."""
+        """Retain a detached process's exit reason and output, evicting the oldest retained ones if needed."""
         detached = self._detached
         detached[process.pid] = process, owner
         ended = [pid for pid, (kept, _) in detached.items() if not kept.entry.live]

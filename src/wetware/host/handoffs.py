@@ -56,7 +56,10 @@ RETRY_INTERVAL_SECONDS: Final = 10.0
 
 
 class NodeHandoffs(GiverNetwork):
-    """The `Network` of a node, which can be giver, host and recipient.
+    """A node's `Network` for three-party handoff, in which a capability is passed between nodes.
+
+    The node can take each role: the giver passes the capability on, the host serves its object, and the
+    recipient then connects directly to the host.
 
     Args:
         me: this node.
@@ -84,7 +87,7 @@ class NodeHandoffs(GiverNetwork):
             connection.link.peer_name = f"the client {peer}, which served or proxied this capability,"
 
     async def close(self) -> None:
-        """Stop connecting to hosts."""
+        """Stop opening connections to the nodes that host handed-off capabilities."""
         self._peers = None
         for task in self._dials:
             task.cancel()
@@ -105,7 +108,10 @@ class NodeHandoffs(GiverNetwork):
         return None if peer is None else self._policy.grant_of(peer)
 
     def is_transferable(self, cap: Cap) -> bool:
-        """Return whether `cap` may be handed off. The recipient then gets it with all of its membranes."""
+        """Return whether `cap` may be handed off to another node.
+
+        Any wrappers (membranes) around the capability still apply to the recipient.
+        """
         end = unwrap_membranes(cap)
         if isinstance(end, LocalCap):
             kind: type = type(end.server)
@@ -116,11 +122,14 @@ class NodeHandoffs(GiverNetwork):
         return end.connection.limits is GUEST_OPTIONS.limits or end.transferable
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:
-        """Return a proxy for `cap` that breaks when `giver` is revoked, or None at the proxy limit."""
+        """Return a proxy for `cap` that stops working when the account `giver` is revoked.
+
+        Return None if the maximum number of proxies has been reached.
+        """
         return self._delegations.delegate(cap, giver)
 
     def accepted(self, cap: Cap, giver: bytes) -> None:
-        """Remember the giver of an import, for `revoke`."""
+        """Record which account handed off an imported capability, so that `revoke` can find it."""
         if isinstance(cap, ImportCap):
             self._givers[cap] = giver
 
@@ -147,7 +156,7 @@ class NodeHandoffs(GiverNetwork):
         )
 
     def resumed(self, old: ImportCap) -> None:
-        """Record that the import that replaced `old` after a reconnection has the same giver."""
+        """Copy the recorded giver of the import `old` to the import that replaced it after a reconnection."""
         if (giver := self._givers.get(old)) is not None:
             self.accepted(old.resolved(), giver)
 
@@ -187,7 +196,11 @@ def _peer_id(binary: bytes) -> PeerId | None:
 
 @functools.lru_cache(maxsize=1024)
 def _class_allows_handoff(kind: type[ServerBase]) -> bool:
-    """Return a server class's `HANDOFF`; by default True, unless the class is or extends a built-in one."""
+    """Return whether instances of a server class may be handed off to other nodes.
+
+    The class attribute `HANDOFF` decides. If it is not set, handoff is allowed except for wetware's built-in
+    classes and their subclasses.
+    """
     if kind.HANDOFF is not None:
         return kind.HANDOFF
     return not any(
@@ -198,7 +211,9 @@ def _class_allows_handoff(kind: type[ServerBase]) -> bool:
 
 
 async def offered_by_handoff(process: Process, host: bytes) -> Client | None:
-    """Obtain the capability that a process offers, by three-party handoff from the process's holder.
+    """Obtain a process's exported capability through a three-party handoff.
+
+    The handoff is made by the peer that provided the `process` capability.
 
     Returns:
         The capability if it is now connected directly to `host`. Otherwise None, for example if one of the

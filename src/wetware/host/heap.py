@@ -37,9 +37,9 @@ def _find_malloc_trim() -> Callable[[int], int] | None:
 
 
 class HeapTrimmer:
-    """Trims the heap after processes have ended.
+    """Returns unused heap memory to the operating system after processes have ended.
 
-    `drop` is called before each trim, to release whatever is cached for later processes.
+    `drop` is called before each trim, to release memory that is cached for future processes.
     """
 
     __slots__ = ("_drop", "_timer", "_trim")

@@ -102,7 +102,7 @@ class _Request:
 
     Attributes:
         process: the local process.
-        end: the link end of the remote process.
+        end: the capability through which the remote process is linked.
         answer: the future that the caller awaits.
     """
 
@@ -113,12 +113,12 @@ class _Request:
 
 @dataclass(slots=True)
 class _LocalHalf:
-    """This node's half of a link.
+    """This node's half of a link between a local process and a process on another node.
 
     Attributes:
         watch: the task that waits for the remote process to end.
-        theirs: the other half, if this node is the coordinator.
-        ours: the object through which the other node holds this half, if that node is the coordinator.
+        theirs: the other node's half, if this node coordinates the link.
+        ours: the capability for this half that the other node holds, if that node coordinates the link.
     """
 
     watch: asyncio.Task[None]
@@ -127,7 +127,7 @@ class _LocalHalf:
 
 
 class Links:
-    """This node's halves of all cross-node links."""
+    """Manages this node's side of all links between local processes and processes on other nodes."""
 
     def __init__(self, executor: Executor, remote_nodes: RemoteNodes, run: TaskStarter) -> None:
         self._executor = executor
@@ -142,7 +142,7 @@ class Links:
 
     # --- local requests ---
     async def link(self, mine: ProcessFacade, other: ProcessClient) -> None:
-        """Link a local process to one that appears to be on another node.
+        """Link a local process to a process capability that is not known to be local.
 
         Raises:
             RemoteError: the other capability is not a process of the cluster, or its node refuses.
@@ -275,7 +275,7 @@ class Links:
 
     # --- when the other node coordinates ---
     def create_half(self, process: Process, name: ForeignProcess, witness: Witness) -> _LinkHalfServer:
-        """Create this node's half of a link.
+        """Create this node's half of a link between a local process and a remote process.
 
         Raises `LimitError` if the process has too many links or monitors.
         """
@@ -289,7 +289,7 @@ class Links:
         return half
 
     def remove_half(self, entry: Entry, name: ForeignProcess, half: _LinkHalfServer) -> None:
-        """Remove this node's half, unless a newer half has replaced it."""
+        """Remove this node's half of a link, unless a newer link of the same processes has replaced it."""
         kept = self._local_halves.get(name, {}).get(entry)
         if kept is not None and kept.ours is half:
             self._undo(entry, name)
@@ -304,7 +304,10 @@ class Links:
         theirs: Half | None = None,
         ours: _LinkHalfServer | None = None,
     ) -> bool:
-        """Start watching the remote process. Return False if this node's half no longer exists."""
+        """Start monitoring the remote process of a link.
+
+        Return False if this node's half of the link no longer exists.
+        """
         if name not in (entry.foreign or ()):
             return False
         self._stop_watching(entry, name)
@@ -341,9 +344,10 @@ class Links:
         self._executor.apply(ForeignEnded(name, reason))
 
     def _on_linked_exit(self, entry: Entry, peer: Hashable, _reason: ExitReason) -> None:
-        """Clean up after the exit of a process that was linked to a remote one.
+        """Clean up after the exit of a local process that was linked to a remote process.
 
-        The other node learns of the exit from its witness.
+        No message is sent here, because the other node already monitors the process through its `Witness`
+        capability.
         """
         name = cast("ForeignProcess", peer)
         self._stop_watching(entry, name)
@@ -364,12 +368,12 @@ class _ExitMonitorServer(Witness_Server):
         return {"reason": reason_fields(await asyncio.shield(self._answer))}
 
     def released(self) -> None:
-        """Called when the other node has released the witness."""
+        """Cancel the monitor, because the other node has released this capability."""
         self._process.executor.apply(CancelMonitor(self._process.entry, self._answer))
 
 
 class _LinkHalfServer(_ExitMonitorServer, Half_Server):
-    """The object through which the coordinator holds this node's half."""
+    """The capability with which the coordinating node monitors and removes this node's half of a link."""
 
     __slots__ = ("_links", "_name")
 
@@ -383,7 +387,7 @@ class _LinkHalfServer(_ExitMonitorServer, Half_Server):
 
 
 class LinkEndServer(LinkEnd_Server):
-    """A local process, as the endpoint of links to processes on one other node."""
+    """The capability with which one other node links its processes to a local process."""
 
     __slots__ = ("_links", "_peer", "_process")
 

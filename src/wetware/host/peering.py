@@ -33,7 +33,7 @@ __all__ = ["PeeringServer"]
 
 
 class PeeringServer(Peering_Server):
-    """Serves one other node.
+    """The node-to-node `Peering` capability that this node serves to one other node.
 
     Args:
         guests: the capability side of this node's executor.

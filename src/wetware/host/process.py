@@ -167,7 +167,7 @@ class Process:
         return (self.usage, *self.above)
 
     def begun(self) -> None:
-        """Start counting the process toward its ancestors' usage."""
+        """Start counting the process toward the resource usage of its ancestors."""
         for usage in self.above:
             usage.begun(self.fiber)
 
@@ -211,7 +211,7 @@ class Process:
     @overload
     async def capability(self, kind: type[C]) -> C: ...
     async def capability(self, kind: type[C] | None = None) -> Client | C:
-        """Wait until the program offers a capability to the holders of its process, and return it.
+        """Wait until the program exports a capability to its callers, and return that capability.
 
         Args:
             kind: the generated class of the capability's interface. Without it, the client has no methods.

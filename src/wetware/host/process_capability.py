@@ -22,7 +22,7 @@ __all__ = ["ProcessFacade", "local_process_of"]
 
 
 class ProcessFacade(Process_Server):
-    """A process, restricted to the rights of its holder.
+    """The RPC interface of a process, restricted to the rights of the caller that holds it.
 
     Attributes:
         process: the underlying process.

@@ -57,7 +57,7 @@ class ProcessStreams:
         raise LocalError(f"invalid stdin {spec!r}; choose 'closed', 'inherit', 'pipe', or give bytes")
 
     def output(self, spec: Any, descriptor: int, owner: object) -> Output:
-        """Create a process's stdout (descriptor 1) or stderr (2), whose lines belong to `owner`.
+        """Create a process's stdout (descriptor 1) or stderr (2). Output lines are attributed to `owner`.
 
         Raises `LocalError` if `spec` is invalid or unavailable.
         """
@@ -106,7 +106,10 @@ class ProcessStreams:
 
 
 def new_channel(spec: str, program: Program) -> Channel | None:
-    """Create a process's channel to its host, or return None if it gets none. Raises `LocalError`."""
+    """Create the byte channel between a process and its host, or return None if it needs none.
+
+    Raises `LocalError` if `spec` is invalid.
+    """
     if spec == "none":
         return None
     if spec == "auto" and not program.can_talk:

@@ -51,7 +51,7 @@ MAX_HOLDERS_IN_ERROR: Final = 8
 class NotFoundAnywhereError(NotCachedError):
     """The program is not cached on this node, and could not be fetched.
 
-    The message lists the holders tried.
+    The message lists the nodes and clients that were tried.
     """
 
 
@@ -84,10 +84,10 @@ class Fetcher:
 
         Args:
             cid: the program's CID.
-            source: a holder of the program, if the caller knows one.
+            source: a node or client that has the program, if the caller knows one.
 
         Raises:
-            NotFoundAnywhereError: no holder supplied the program.
+            NotFoundAnywhereError: no node or client supplied the program.
             LimitError: the program is larger than this node accepts.
         """
         if self._closed:
@@ -120,7 +120,8 @@ class Fetcher:
 class Budget:
     """Limits the bytes that transfers buffer at one time.
 
-    A lone transfer is admitted whatever its size, since it would otherwise wait forever.
+    If no other transfer is running, a transfer of any size is admitted. An oversized transfer would otherwise
+    wait forever.
     """
 
     def __init__(self, max_bytes: int) -> None:
@@ -146,7 +147,7 @@ class _Fetch:
 
     Attributes:
         waiting: the number of such callers.
-        sources: the holders that callers have named, and that have not been tried yet.
+        sources: the nodes or clients that callers have suggested, and that have not been tried yet.
     """
 
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
@@ -167,7 +168,7 @@ class _Fetch:
 
 
 class _Search:
-    """One search for a program, which tracks its holders, their manifests, and each holder's failure."""
+    """The state of one search for a program: the candidate sources, their manifests, and their errors."""
 
     def __init__(self, cid: Cid, fetcher: Fetcher) -> None:
         self._cid = cid
@@ -193,7 +194,7 @@ class _Search:
         return content
 
     async def _request_claim(self, holder: Holder) -> int:
-        """Request the program's manifest from a holder.
+        """Request the program's manifest from a node or client that may have the program.
 
         Return the program's size, or 0 if the request fails.
         """
@@ -216,7 +217,7 @@ class _Search:
         return 0
 
     def _check_size(self, size: int) -> int:
-        """Validate the size that a holder reports. Raises if it is zero or too large."""
+        """Validate the program size that a peer reports. Raises an error if it is zero or too large."""
         max_bytes = self._fetcher.max_bytes
         if not size:
             raise NotCachedError("does not have it")
@@ -241,7 +242,7 @@ class _Search:
         return content if Cid.of(content) == self._cid else b""
 
     async def _fetch_pieces(self) -> bytes:
-        """Fetch the program from several holders in parallel, trying each distinct manifest in turn.
+        """Fetch the program from several peers in parallel, trying each distinct manifest in turn.
 
         Return empty bytes if all attempts fail.
         """
@@ -270,7 +271,7 @@ class _Search:
         return b""
 
     async def _fetch_whole_from_any(self) -> bytes:
-        """Try each holder that uses the original, unchunked protocol.
+        """Try to download the program from each source that supports only the original, unchunked protocol.
 
         Return empty bytes if all of them fail.
         """
@@ -290,7 +291,7 @@ class _Search:
         return b""
 
     async def _fetch_whole(self, cache: BytecodeCache) -> bytes:
-        """Fetch the program sequentially from a holder that uses the original protocol."""
+        """Download the program sequentially from a source that supports only the original protocol."""
         fetcher, loop = self._fetcher, asyncio.get_running_loop()
         async with asyncio.timeout(fetcher.patience) as limit:
             part = await cache.part(cid=self._cid.binary, offset=0, limit=PIECE)

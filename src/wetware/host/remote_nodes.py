@@ -106,7 +106,10 @@ class RemoteNodes:
         return (await peering.session_for(account=(account or cluster.me).binary)).session
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        """Break what an account has passed between nodes, by a handoff or through a dialled session."""
+        """Revoke the capabilities that an account has passed between nodes.
+
+        This covers three-party handoffs and the sessions that the account opened on other nodes.
+        """
         self._dialled.revoke(account, reason)
         if self.resumption.handoffs is not None:
             self.resumption.handoffs.revoke(account, reason)
@@ -127,7 +130,7 @@ class RemoteNodes:
 
     # --- offered capabilities ---
     async def introduce(self, process: ProcessClient) -> Client:
-        """Return the capability that a process on any node offers, connected directly from this node.
+        """Return the capability that a process exports, over a direct connection to that process's node.
 
         Raises:
             RemoteError: the process has ended, or is not on a node of the cluster.
@@ -151,7 +154,7 @@ class RemoteNodes:
 
     # --- programs ---
     async def fetch(self, cid: Cid, source: BytecodeCache | None = None) -> bytes:
-        """Fetch a program from `source` or another holder (see `Fetcher`)."""
+        """Fetch a program from `source` or from any other node that has it (see `Fetcher`)."""
         return await self._fetcher.fetch(cid, source)
 
     async def close(self) -> None:

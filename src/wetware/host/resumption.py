@@ -67,7 +67,7 @@ class _RetainedExports:
 
 
 class Resumption:
-    """Both sides of resumption, for the connections to all other nodes.
+    """Restores capabilities after a lost connection to another node, both as exporter and as importer.
 
     Args:
         programs: the vat with the connections of this node's programs.
@@ -136,7 +136,7 @@ class Resumption:
     async def _resume_imports(
         self, peer: PeerId, name: bytes, held: dict[int, weakref.ref[ImportCap]]
     ) -> None:
-        """Reconnect, and request the capabilities that are still in use here."""
+        """Reconnect to a node, and request again the imported capabilities that this node still uses."""
         loop = asyncio.get_running_loop()
         end, backoff = loop.time() + RETENTION_SECONDS, ExponentialBackoff(0.05, 5.0)
         while loop.time() < end:
@@ -167,7 +167,10 @@ class Resumption:
 
     # --- the exporting side ---
     def resume_exports(self, peer: PeerId, name: bytes, numbers: Iterable[int]) -> Sequence[Any]:
-        """Return the capabilities that a node held over a lost connection, as `Peering.resume` results."""
+        """Return the capabilities that `peer` had imported before its connection was lost.
+
+        The result has the format of the `Peering.resume` response.
+        """
         connection = self._open.get((peer, name))
         if connection is not None:  # this end has not noticed the loss yet
             connection.kill("the other node has lost this connection")

@@ -68,7 +68,10 @@ def _capped_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) ->
         return int(min(asked[name] or getattr(DEFAULT, name), getattr(allowed, name)))
 
     def total(name: str) -> Any:
-        """Return the requested limit for the process tree, or None if only the spawner's limit applies."""
+        """Return the requested limit for the whole process tree, or None if none was requested.
+
+        With None, only the spawner's limit applies.
+        """
         return optional(name) if asked[name] else None
 
     def optional(name: str) -> Any:
@@ -92,7 +95,7 @@ def _capped_limits(values: tuple[Any, ...], allowed: Limits, *, strict: bool) ->
 
 @lru_cache(maxsize=64)
 def _default_limits(allowed: Limits) -> Limits:
-    """Return the limits of a process that requests none."""
+    """Return the default limits for a process that does not request any."""
     maximum = {name: getattr(allowed, name) for name in ("deadline", "cpu", "output")}
     for name in ("memory", "children", "descriptors"):
         maximum[name] = min(getattr(DEFAULT, name), getattr(allowed, name))

@@ -33,7 +33,7 @@ __all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "plan_of"]
 
 
 class ProcessSpec(SpawnSpec, total=False):
-    """A process's relations to other local processes and to its spawner.
+    """The spawn arguments that set a process's parent, its link, and its channel to the spawner.
 
     Attributes:
         parent: the parent process or its pid. The new process is killed when its parent ends. A `Process`

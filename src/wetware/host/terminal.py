@@ -35,7 +35,7 @@ MAX_LOGINS: Final = 4
 
 
 class Terminal(Terminal_Server):
-    """The terminal of one connection.
+    """The login endpoint of one connection, which authenticates an account and returns its session.
 
     Args:
         channel: the connection, as seen by this node.

@@ -17,13 +17,19 @@ _OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANT_PRE
 
 
 def key_owner(key: str) -> str:
-    """Return the account that owns a work, secret or tenant key. Return "" for a shared key."""
+    """Return the account that owns a key, or "" if the key is shared.
+
+    Keys of jobs and other work, of secrets, and of tenants have an owner.
+    """
     found = _OWNED_KEY_PATTERN.match(key)
     return "" if found is None else found[1] or found[2]
 
 
 def hold_for(key: str, writer: str) -> Hold:
-    """Return the hold for a key's referenced blobs. The hold is private unless the key is shared."""
+    """Return the `Hold` that protects the blobs that a key references from eviction.
+
+    Unless the key is shared, the hold also hides the blobs from other accounts.
+    """
     owner = key_owner(key)
     return Hold(owner or writer, "named", private=bool(owner))
 

@@ -63,7 +63,9 @@ class HeldLease:
 
 
 class HeldLock(HeldLease):
-    """A lock that is held while its block runs. Pass it as `lease=` to write keys that end with it.
+    """A lock that is held for the duration of an `async with` block.
+
+    Pass the lock as `lease=` to write keys that are deleted when the lock is released.
 
     Attributes:
         key: the key that exists while the lock is held.
@@ -199,7 +201,9 @@ class Store:
                 yield event
 
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """Wait for changes after a version. Return them, and the version up to which they are complete.
+        """Wait for changes after the version `since`.
+
+        Return the changes, and the version up to which no change is missing from them.
 
         Raises like `watch`.
         """
@@ -256,7 +260,10 @@ class Store:
 
     # --- restricted handles
     def narrowed(self, prefix: str = "", *, read_only: bool = False) -> Store:
-        """Return a handle that reaches only the keys with `prefix`, and omits it from their names."""
+        """Return a handle that can access only the keys with `prefix`.
+
+        Keys are read and written through the new handle without that prefix.
+        """
         scope = self.scope and (self.scope[0] + prefix, self.scope[1] or read_only)
         return Store(self.capability.narrow(prefix=prefix, read_only=read_only).store, scope=scope)
 

@@ -202,8 +202,8 @@ class ClusterNames:
     async def _replay(self, name: str, revision: int) -> None:
         """Replay the events of a record that no longer exists at `revision`, up to its removal.
 
-        Only the events show whether the name was deleted or lost. Without the replay, a deleted name would be
-        reported as lost, and the provider's node would register it again.
+        Only the events show whether the name was deleted on purpose or its provider was lost. Without the
+        replay, a deleted name would be reported as lost, and the provider's node would register it again.
         """
         if name not in self._records:
             return

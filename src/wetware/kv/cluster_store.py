@@ -233,7 +233,7 @@ class ClusterStore:
                 neighbours.log_policy_problems()
 
     async def _monitor(self) -> None:
-        """Periodically track new nodes, fail calls that lack a quorum, and reopen a failed replica."""
+        """Periodically detect new nodes, fail calls if the quorum is lost, and reopen a failed replica."""
         assert self._neighbours is not None, "this node is in a cluster"
         while True:
             self._neighbours.discovery_settled()  # records when new nodes appear
@@ -258,7 +258,7 @@ class ClusterStore:
         return await self._select_engine()
 
     async def replica_member(self) -> Member:
-        """Return a node that has a replica. Raises `BrokenError` if none can be reached."""
+        """Return a node that has a replica of the store. Raises `BrokenError` if none can be reached."""
         if self._neighbours is not None and self._remote is not None:
             for peer in self._remote[0]:
                 with contextlib.suppress(BrokenError):

@@ -138,7 +138,9 @@ def _first_write_index(log: Log) -> int:
 
 
 class CommitAnswer(DeferredAnswer):
-    """The deferred response to a commit call. Raft completes it with its result; see `decode_commit_result`.
+    """The pending response to a commit call, which Raft completes like a future.
+
+    See `decode_commit_result` for the format of Raft's result.
 
     Attributes:
         node: the member that received the call.
@@ -171,7 +173,8 @@ class CommitAnswer(DeferredAnswer):
 def describe_failure(failure: BaseException) -> str:
     """Describe a replica failure for the operator.
 
-    The log's advice to reopen it is removed from the message, because the node does that automatically.
+    The advice to reopen the Raft log is removed from the message, because the node reopens the log
+    automatically.
     """
     cause = str(failure.__cause__).removesuffix(", then open the log again")
     return f"this node's replica of the store has failed ({cause}); the node reopens it automatically"
@@ -283,9 +286,9 @@ class EmbeddedEngine:
     def begin(
         self, transaction: Transaction, context: Context, render: Render, latency: Histogram
     ) -> CommitAnswer:
-        """Start a commit. The call in `context` gets `render(outcome)` as its response.
+        """Start a commit without awaiting it. The RPC call in `context` is answered with `render(outcome)`.
 
-        A task that awaits each outcome would cost more than all the other work of a write.
+        This avoids creating an asyncio task per write, which would cost more than the write itself.
         """
         answer = CommitAnswer(context, Store.CommitResults.Builder, render)
         answer.node, answer.latency, answer.started = self.node, latency, perf_counter()

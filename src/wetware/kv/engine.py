@@ -37,7 +37,9 @@ class Engine(Protocol):
         """
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
-        """Wait for events after a revision. Return them, and the revision up to which they are complete.
+        """Wait for events after the revision `since`.
+
+        Return the events, and the revision up to which no event is missing from them.
 
         Raises:
             CompactedError: some of the events were compacted.

@@ -26,7 +26,7 @@ __all__ = ["KvExtension"]
 
 
 class KvExtension(Extension):
-    """The node's part in the key-value store, and in the cluster-wide names of the capability store.
+    """The node extension that provides the key-value store and cluster-wide capability names.
 
     Args:
         guests: the capability side of the node.

@@ -28,8 +28,9 @@ log: Final = logging.getLogger("wetware.store")
 async def advance_past(store: ClusterStore, revision: int) -> None:
     """Advance the store's revision to at least `revision`, retrying until that succeeds.
 
-    Each step grants and ends a batch of leases. That changes no key and emits no event, and, unlike a new
-    kind of log entry, does not stop members that run an earlier version.
+    Each step grants and ends a batch of leases. This advances the revision without changing a key or emitting
+    an event. A dedicated kind of log entry is not used, because it would stop members that run an earlier
+    version.
     """
     granted: list[int] = []
     while True:

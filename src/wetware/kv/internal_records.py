@@ -26,7 +26,7 @@ _PREFIX_LENGTH = len(RESERVED_PREFIX)
 
 
 class InternalRecords(Store):
-    """The records of `StoreService.internal_handle("")`, for the node itself."""
+    """Gives the node itself access to the store's internal keys, like `StoreService.internal_handle("")`."""
 
     __slots__ = ("_engine",)
 

@@ -175,7 +175,10 @@ class Leader:
         self._home_watchers.pop(home, None)
 
     async def _watch(self, home: str) -> None:
-        """Monitor the home node of leases, and end the leases when it dies or they expire (invariant 2)."""
+        """Monitor the node through which leases were granted, and end its leases if it dies.
+
+        If the node is only unreachable, each lease ends when its time to live has passed.
+        """
         loop = asyncio.get_running_loop()
         peer, _, start = home.partition("/")
         lost = loop.time()

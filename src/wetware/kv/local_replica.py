@@ -55,7 +55,8 @@ class LocalReplica:
 
     Attributes:
         engine: the replica's Raft member; None while there is no replica.
-        guard: its history and conflicts; None without a replica, or outside a cluster.
+        guard: detects whether the replica was rolled back or cloned; None without a replica, or outside a
+            cluster.
         divergences: how often a replica whose history may differ from the store's was set aside.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
     """
@@ -149,7 +150,7 @@ class LocalReplica:
         return self.engine.node.peer(member) if member else self.engine.node.client
 
     def record_store_id(self, copies: Mapping[str, ReplicaState]) -> None:
-        """Record the id of the cluster's store (invariant 2).
+        """Record the id of the cluster's store, so that this node never creates a second one in a partition.
 
         Raises:
             BrokenError: no node with a replica of the known store is reachable.
@@ -175,8 +176,7 @@ class LocalReplica:
         """Return the running engine. If the node has no replica, create a new store.
 
         Raises:
-            BrokenError: the replica has failed (invariant 3), or the known store is unreachable (invariant
-                2).
+            BrokenError: the replica has failed, or the store that this node used before is unreachable.
         """
         assert self._directory is not None, "only nodes with a data directory open a replica"
         had_replica = self._identity is not None
@@ -214,7 +214,7 @@ class LocalReplica:
         self._start_cluster_tasks()
 
     def _start_cluster_tasks(self) -> None:
-        """Start the guard and the leader's task (`leader.py`), which run while the replica is open."""
+        """Start the `ReplicaGuard` and `Leader` tasks, which run while the replica is open."""
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
             assert self._directory is not None, "a replica has a directory"
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
@@ -224,7 +224,10 @@ class LocalReplica:
             self._neighbours.announce()
 
     def _admit_inherited(self) -> None:
-        """Admit the inherited voters for as long as they vote (`core/inherited_voters.py`)."""
+        """Admit voters from before an upgrade that lack the `peering` grant, while they remain voters.
+
+        See `core/inherited_voters.py`.
+        """
         if self._neighbours is not None and self.engine is not None and self._identity is not None:
             store, voters = self._identity.store, self.engine.node.status().voters
             self._neighbours.inherited = {
@@ -296,7 +299,7 @@ class LocalReplica:
         return identity.member
 
     async def check(self) -> None:
-        """Set this replica aside if another store, or another replica of the same store, takes precedence."""
+        """Move this replica to a backup directory if another store or replica takes precedence over it."""
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return
@@ -318,7 +321,10 @@ class LocalReplica:
             await self._apply_verdict(guard, verdict)
 
     async def _apply_verdict(self, guard: ReplicaGuard, verdict: Verdict | None) -> None:
-        """Close the replica. Then set it aside if `verdict` still applies, and otherwise reopen it."""
+        """Close the replica, and move it to a backup directory if `verdict` still applies.
+
+        If the verdict no longer applies, the replica is reopened.
+        """
         async with self._open_lock:
             engine, identity = self.engine, self._identity
             if self.guard is not guard or engine is None or identity is None:

@@ -18,7 +18,7 @@ __all__ = ["MemberServer"]
 
 
 class MemberServer(Member_Server):
-    """This node's part in the store, as a capability for other nodes."""
+    """The RPC interface through which other nodes reach this node's replica of the key-value store."""
 
     __slots__ = ("_store",)
 

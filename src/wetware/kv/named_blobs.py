@@ -84,9 +84,10 @@ class NamedBlobs:
     async def reference(
         self, keys: Iterable[str], cids: Sequence[bytes], writer: str = ""
     ) -> dict[str, bytes]:
-        """Replicate blobs, and return the records to write together with the keys that name them.
+        """Replicate blobs, and return the reference records to write along with the keys that use them.
 
-        `writer` is the account that writes the keys; empty for the node itself, which has no limit.
+        `writer` is the account that writes the keys. It is empty for the node itself, which has no storage
+        limit.
 
         Raises:
             BrokenError: too few nodes could fetch one of the blobs.
@@ -102,9 +103,9 @@ class NamedBlobs:
         return {RECORD_PREFIX + key: lines[hold] for key, hold in holds.items()}
 
     async def _authorize_hold(self, cid: BlobCid, hold: Hold, writer: str) -> tuple[BlobCid, Hold] | None:
-        """Check that a hold may be placed on a blob, and return the blob with its hold.
+        """Check that `writer` may retain a blob, and return the blob together with its `Hold`.
 
-        Returns None if the node itself is writing and must omit this blob.
+        Return None if the writer is the node itself and the blob must be skipped.
         """
         fetcher = await self._blobs.opened()
         if not hold.owner:
@@ -150,9 +151,9 @@ class NamedBlobs:
                 return
 
     async def fetch_and_hold(self, cid: BlobCid, hold: Hold, *, limited: bool = False) -> None:
-        """Fetch a blob and add a hold on it.
+        """Fetch a blob, and add a hold that protects it from eviction.
 
-        With `limited`, raise `LimitError` if the owner's limit is hit.
+        With `limited`, raise `LimitError` if the blob would exceed its owner's storage limit.
         """
         fetcher = await self._blobs.opened()
         limit = self._blobs.rights_of(hold.owner).limit if limited else None
@@ -167,7 +168,7 @@ class NamedBlobs:
         await self._replicate(cid, hold, limited=False)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
-        """Release an account's holds on a blob at once, unless it is a saved session."""
+        """Immediately release an account's holds on a blob, unless the blob is a saved session."""
         store = (await self._blobs.opened()).store
         if await asyncio.to_thread(store.private_to, cid) is None:
             await asyncio.to_thread(
@@ -204,7 +205,7 @@ class NamedBlobs:
         self._following = self._neighbours = None
 
     async def wait_caught_up(self) -> bool:
-        """Wait briefly for this voter to try fetching all referenced blobs, and return whether it has."""
+        """Wait briefly until this voter has tried to fetch every referenced blob. Return False on timeout."""
         self._scan_requested.set()
         for _ in range(20):
             if self._caught_up_replica == self._store.replica_state:
@@ -275,7 +276,10 @@ class NamedBlobs:
         self._previously_referenced = set(named)
 
     async def _referenced_blobs(self) -> dict[BlobCid, set[Hold]]:
-        """Return the referenced blobs with their holds, and delete outdated reference records."""
+        """Return the blobs that stored values reference, with their owners' `Hold` records.
+
+        Outdated reference records are deleted along the way.
+        """
         named: dict[BlobCid, set[Hold]] = {}
         after, more = "", True
         while more:

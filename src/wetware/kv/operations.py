@@ -24,7 +24,7 @@ QUORUM_TIMEOUT_SECONDS: Final = 3.0
 
 
 class Operations:
-    """The operations of one node in a cluster."""
+    """Administrative operations on the key-value store: status, recovery and member removal."""
 
     def __init__(self, store: ClusterStore, neighbours: StoreNeighbours) -> None:
         self._store = store

@@ -110,7 +110,7 @@ class ReplicaDirectory:
         )
 
     def create(self, identity: Identity) -> None:
-        """Create a replica with an empty log. An existing replica is set aside."""
+        """Create a replica with an empty log. An existing replica is moved to a backup directory."""
         self.move_to_backup()
         private_directory(self._path, variable="--data", readable=False)
         lines = [
@@ -125,7 +125,7 @@ class ReplicaDirectory:
     def move_to_backup(self, reason: str = "") -> str:
         """Move the replica to a backup directory, and return its new path.
 
-        If a `reason` is given, the backup is kept permanently. Otherwise the next call overwrites it.
+        If a `reason` is given, the backup is kept permanently. Otherwise the next call overwrites the backup.
         """
         before = self._path.with_name("store.before")
         if (self._path / "identity").exists():
@@ -140,12 +140,12 @@ class ReplicaDirectory:
         return str(before)
 
     def set_aside_replicas(self) -> dict[str, str]:
-        """Return the replicas that were set aside permanently, as a mapping from path to reason."""
+        """Return the path of each permanent backup of a discarded replica, with the reason for the backup."""
         notes = sorted(self._path.parent.glob("store.before*/REASON"))
         return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}
 
     def history(self) -> History:
-        """Read the history. Raises `LocalError` if it is damaged."""
+        """Read the start history of the Raft members. Raises `LocalError` if the file is damaged."""
         path = self._path / "history"
         try:
             return decode(read_private(path, 1 << 20)) if path.exists() else {}
@@ -153,7 +153,7 @@ class ReplicaDirectory:
             raise self._damage_error(f"{path} is damaged") from None
 
     def save_history(self, history: History) -> None:
-        """Write the history durably. Raises `LocalError` on failure."""
+        """Write the start history of the Raft members durably. Raises `LocalError` on failure."""
         write_private(self._path / "history", encode(history), replace=True)
         try:  # if a power failure undid the rename, the replica would look like an old copy
             descriptor = os.open(self._path, os.O_RDONLY)
@@ -165,14 +165,17 @@ class ReplicaDirectory:
             raise LocalError(f"cannot sync {self._path}: {error.strerror}") from error
 
     def inherited_voters(self) -> dict[int, str]:
-        """Read the peer ids of the inherited voters, by member id. Damaged lines are skipped."""
+        """Read the voters that were kept from before an upgrade, as peer ids by member id.
+
+        Damaged lines are skipped.
+        """
         path = self._path / "inherited"
         lines = read_private(path).decode("ascii", errors="replace").splitlines() if path.exists() else []
         pairs = (line.partition(" ") for line in lines)
         return {int(member): peer for member, _, peer in pairs if member.isdigit()}
 
     def save_inherited_voters(self, voters: Mapping[int, str]) -> None:
-        """Write the inherited voters. Raises `LocalError` on failure."""
+        """Write the voters that were kept from before an upgrade. Raises `LocalError` on failure."""
         lines = (f"{member} {peer}\n" for member, peer in voters.items())
         write_private(self._path / "inherited", "".join(lines).encode(), replace=True)
 

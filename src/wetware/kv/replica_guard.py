@@ -49,10 +49,10 @@ class Quorum(NamedTuple):
 
 
 class Verdict(NamedTuple):
-    """A decision to set this node's replica aside.
+    """A decision to stop using this node's replica and move it to a backup directory.
 
     Attributes:
-        reason: the report for the operator; empty if the store has all that the replica has.
+        reason: the report for the operator; empty if discarding the replica loses no data.
         rival: the node that must still have a quorum after the replica is closed; empty for none.
     """
 
@@ -61,11 +61,11 @@ class Verdict(NamedTuple):
 
 
 class ReplicaGuard:
-    """The history of one open replica, and its conflicts with other replicas.
+    """Detects rolled-back or cloned replicas by comparing start histories with the other replicas.
 
     Attributes:
-        history: the known lineages.
-        conflicts: the members with forked lineages, by the peer whose replica disagrees.
+        history: the recorded starts of each Raft member.
+        conflicts: the members whose recorded starts conflict, keyed by the peer that disagrees.
     """
 
     def __init__(
@@ -96,7 +96,7 @@ class ReplicaGuard:
             self.history = history
 
     async def receive(self, peer: str, member: int, data: bytes) -> bool:
-        """Merge the history of another replica; return False if it conflicts with this one."""
+        """Merge another replica's start history into this one. Return False if the two conflict."""
         theirs = decode(data)
         async with self._history_lock:
             if forked := diverged_members(self.history, theirs) | ({member} & {self._identity.member}):
@@ -122,14 +122,14 @@ class ReplicaGuard:
             return True
 
     def _is_clone(self, member: int, lineage: Lineage) -> bool:
-        """Return whether a lineage comes from a clone: the member's original node is still running."""
+        """Return whether a member's start history comes from a clone of a node that is still running."""
         known = self.history.get(member)
         if known is None or known.peer == lineage.peer or not lineage.extends(known):
             return False
         return self._neighbours.is_store_member(known.peer, self._identity.store, member)
 
     def describe(self, peer: str) -> str:
-        """Explain a conflict to the operator."""
+        """Describe the start history conflict with the replica on `peer`, for the operator."""
         return (
             f"this node's replica of the store conflicts with that of {peer}: a data directory was restored "
             "from an old copy, or cloned. If no side regains a quorum, run `ww kv recover` on the newest"
@@ -188,7 +188,7 @@ class ReplicaGuard:
             return False
 
     async def check(self) -> Verdict | None:
-        """Exchange histories with the other replicas, and decide whether this one must be set aside."""
+        """Exchange start histories with the other replicas, and decide whether to discard this replica."""
         node, neighbours, now = self._engine.node, self._neighbours, asyncio.get_running_loop().time()
         copies = neighbours.replicas().items()
         others = {p: c.member for p, c in copies if c.store == self._identity.store and p != neighbours.me}
@@ -216,7 +216,10 @@ class ReplicaGuard:
         return await self._decide_verdict(others, now)
 
     async def _decide_verdict(self, others: dict[str, int], now: float) -> Verdict | None:
-        """Decide whether this replica must be set aside because of a conflict (invariant 2) or a removal."""
+        """Decide whether to discard this replica because of a conflict or its removal from the Raft group.
+
+        If start histories conflict, this replica yields only to a replica that has a quorum.
+        """
         me, member = self._neighbours.me, self._identity.member
         mine = await self.quorum_at(me)
         self._no_quorum_since = None if mine else self._no_quorum_since or now

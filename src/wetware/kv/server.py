@@ -74,7 +74,7 @@ _ACCOUNT_LIMITS: Final = {_LEASE_QUOTA: 4096, _WATCH_QUOTA: 1024}
 
 
 class _AccountState:
-    """An account that holds handles: its quota, its leases, and the reason if it was revoked.
+    """The state of an account that uses the store: its quota, its leases, and any revocation reason.
 
     `limits` has the maximum bytes of its keys, by key prefix. For `admit`, see
     `StoreService.internal_handle`.
@@ -92,7 +92,7 @@ class _AccountState:
 
 
 class StoreService(Generic[K]):
-    """The store as one node serves it, to accounts of type K.
+    """Serves the key-value store to one node's accounts. `K` is the type that identifies an account.
 
     Args:
         engine: returns the engine.
@@ -262,7 +262,7 @@ def _parse_rule(part: str) -> _Rule:
 
 
 class StoreHandle(Store_Server):
-    """A handle for the store, restricted to the rights of its holder.
+    """The RPC interface of the key-value store, restricted to the rights of the account that holds it.
 
     Attributes:
         holder: the account.
@@ -470,7 +470,7 @@ class _LeaseHandle(Lease_Server):
         self._holder.quota.add(_LEASE_QUOTA, -1)
 
     def released(self) -> None:
-        """End the lease, because its capability was released (invariant 2)."""
+        """End the lease, because the client has released its capability or disconnected."""
         if not self._ended:
             self._forget()
             self._service.revoke_lease_in_background(self._number)

@@ -111,7 +111,7 @@ class StoreNeighbours:
         return asyncio.get_running_loop().time() - self._joined
 
     def ignored(self) -> set[str]:
-        """Return the nodes that offer a replica but are not admitted."""
+        """Return the nodes that advertise a replica but lack the `peering` grant."""
         offers = {
             each.beat.peer.text
             for each in self._all_records()
@@ -148,7 +148,7 @@ class StoreNeighbours:
         self._logged_problems = problems
 
     def discovery_settled(self) -> bool:
-        """Return whether discovery has settled, so that this node may create a store."""
+        """Return whether peer discovery has had enough time, so that this node may create a store."""
         now = asyncio.get_running_loop().time()
         known = frozenset(record.beat.peer.text for record in self._records())
         if known != self._known_peers:

@@ -53,7 +53,7 @@ class _CountedKey(NamedTuple):
 
 
 class Usage:
-    """The bytes that one account stores.
+    """Tracks and limits the number of bytes that one account stores in the key-value store.
 
     Args:
         engine: returns the engine.
@@ -165,7 +165,7 @@ class Usage:
             self._totals[prefix] += sum(size for key, size in sizes.items() if key.startswith(prefix))
 
     async def _drop_stale(self) -> None:
-        """Delete the records of keys that another account has overwritten or deleted (invariant 3)."""
+        """Delete the usage records of keys that another account has overwritten or deleted."""
         left = sorted(self._held.items())
         while left:
             some, size = dict[str, _CountedKey](), 0
@@ -249,7 +249,8 @@ class Usage:
     def _apply(self, record: str, value: bytes, version: int, *, from_watch: bool = False) -> None:
         """Apply a change of a record; an empty value is a deletion.
 
-        A deletion leaves a tombstone until its own event arrives, because older events may arrive first.
+        A deleted record is kept as a tombstone until the watch reports the deletion, because the watch may
+        deliver older writes first.
         """
         old = self._held.get(record)
         if old is not None and old.version > version:

@@ -25,7 +25,9 @@ _QUESTIONS: Final = "questions"
 
 
 class LeashExtension(Extension):
-    """Puts granted capabilities on the policy's leashes, and lets accounts answer approval requests.
+    """Wraps granted capabilities in revocable proxies (leashes) that enforce the node's policy.
+
+    It also lets accounts answer approval requests.
 
     Args:
         stored_requests: returns the requests of durable functions that an account may see.

@@ -48,7 +48,7 @@ def check(policy: Policy) -> None:
 
 
 class LeashedGrants:
-    """The leashes of accounts on one node."""
+    """Wraps accounts' capabilities in the revocable proxies (leashes) that the node's policy defines."""
 
     def __init__(self) -> None:
         self._rules: dict[tuple[PeerId, str], Rules] = {}
@@ -58,7 +58,7 @@ class LeashedGrants:
         return {account for account, _ in self._rules}
 
     def forget(self, account: PeerId) -> None:
-        """Drop the rules and counts of an account, whose grant has changed."""
+        """Drop an account's call rules and call counts, because its grant has changed."""
         self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}
 
     def apply_leash(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:

@@ -189,7 +189,7 @@ class Leash:
         return self._client
 
     def _as_client(self) -> Client:
-        """Let `hook_of` accept a leash in params and results."""
+        """Return the wrapped capability, so that a `Leash` can be passed in RPC parameters and results."""
         return self.client
 
     def revoke(self, reason: str = "the capability was revoked") -> None:
@@ -337,7 +337,7 @@ def _search_method(key: tuple[int, int]) -> MethodInfo | None:
 
 
 def _http_verbs(info: MethodInfo | None, arguments: Arguments) -> Sequence[str]:
-    """Return the other names by which rules can refer to a call: the verb of an HTTP request."""
+    """Return the HTTP method, such as GET, if the call is an HTTP request. Rules can match on that name."""
     if info is None or info.interface_id != Requester._id:  # noqa: SLF001 - of a generated class
         return ()
     request = arguments[1].get("request")
@@ -345,7 +345,10 @@ def _http_verbs(info: MethodInfo | None, arguments: Arguments) -> Sequence[str]:
 
 
 def _decode_call(crossing: Crossing, info: MethodInfo | None) -> tuple[str, Arguments]:
-    """Decode a call's name and arguments. All methods of a host object share one RPC method."""
+    """Decode the method name and the arguments of a call.
+
+    Calls to a Python object all use one RPC method, so their real name is taken from the parameters.
+    """
     if info is None:
         return f"{crossing.interface_id:#x}.{crossing.method_id}", ([], {})
     params: Any = crossing.params.root(info.params)

@@ -22,7 +22,7 @@ MAX_LINE_LENGTH: Final = 500
 
 
 class VisibleLeash:
-    """The visible state of one leash.
+    """The state and recent calls of one revocable proxy (leash), as `ww ui` shows them.
 
     Args:
         name: The name of the leashed object.

@@ -89,7 +89,7 @@ class Nodes(Protocol):
 
 
 class SingleNode:
-    """The only node of a pool."""
+    """Adapts a single node to the `Nodes` interface, so that it can be used as a pool."""
 
     def __init__(self, node: Any) -> None:
         self._node = node

@@ -35,7 +35,7 @@ TOTAL_CPU: Final = "total-cpu"
 
 
 class Budget:
-    """The budget of one subtree.
+    """The process, memory and CPU limits that a process shares with all its descendants.
 
     Args:
         processes: the maximum number of live processes, or None for no limit.

@@ -29,7 +29,10 @@ def end(entry: Entry, cause: ExitReason, out: list[Instruction]) -> None:
 
 
 def begin_end(entry: Entry) -> None:
-    """Enter the `ending` state, in which the process's requests are ignored and its subtree cannot spawn."""
+    """Move a process to the `ending` state.
+
+    From then on, its requests are ignored, and neither it nor its descendants can spawn processes.
+    """
     entry.enter(ENDING)
     entry.suspended = False
     if entry.may_spawn:

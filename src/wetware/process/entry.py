@@ -129,9 +129,9 @@ class Entry:
 
         @property
         def state(self) -> Lifecycle:
-            """The lifecycle state.
+            """The lifecycle state of the process.
 
-            The scheduler's `running`, `runnable` and `waiting` are all `alive` here.
+            The scheduler's states `running`, `runnable` and `waiting` are all reported as `alive`.
             """
 
     def enter(self, state: Lifecycle) -> None:

@@ -41,7 +41,10 @@ def limit_reached(name: str, used: int, allowed: int, whose: str) -> LimitError:
 
 
 def illegal_stimulus_error(stimulus: object, entry: Entry) -> InternalError:
-    """Return the error for a stimulus that is illegal in this state; the text describes the process."""
+    """Return the error for an event that is illegal in the process's state.
+
+    Its text describes the process.
+    """
     return InternalError(
         f"{type(stimulus).__name__} is illegal in this state, please report this: {entry.describe()}"
     )

@@ -38,14 +38,14 @@ __all__ = [
 
 @record(slots=True)
 class Start:
-    """Create the fiber of the process and run it."""
+    """An instruction to create the process's fiber (its execution context) and run it."""
 
     entry: Entry
 
 
 @record(slots=True)
 class Stop:
-    """Stop the fiber at its next yield. From now on none of its host calls takes effect."""
+    """An instruction to stop the process at its next yield. Its host calls no longer take effect."""
 
     entry: Entry
     reason: ExitReason
@@ -53,21 +53,21 @@ class Stop:
 
 @record(slots=True)
 class Release:
-    """The fiber has stopped: release its store, descriptors and buffers."""
+    """An instruction to free a stopped process's Wasmtime store, descriptors and buffers."""
 
     entry: Entry
 
 
 @record(slots=True)
 class Suspend:
-    """Do not run the fiber until `Continue` or `Stop`."""
+    """An instruction not to run the process until a `Continue` or `Stop` instruction follows."""
 
     entry: Entry
 
 
 @record(slots=True)
 class Continue:
-    """Run a suspended fiber again."""
+    """An instruction to run a suspended process again."""
 
     entry: Entry
 
@@ -88,7 +88,7 @@ class DeliverResume:
 
 @record(slots=True)
 class AnswerWait:
-    """Answer a `Wait` (with `reason.wait_code`)."""
+    """An instruction to answer a pending `Wait` request with the exit code `reason.wait_code`."""
 
     token: Hashable
     reason: ExitReason
@@ -96,7 +96,7 @@ class AnswerWait:
 
 @record(slots=True)
 class NotifyMonitor:
-    """Answer a `Monitor`."""
+    """An instruction to answer a pending `Monitor` request with the process's exit reason."""
 
     token: Hashable
     reason: ExitReason

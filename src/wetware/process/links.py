@@ -136,7 +136,7 @@ class Links:
 
     # --- the end of a process ---
     def released(self, entry: Entry, out: list[Instruction]) -> None:
-        """End the processes that were linked to an exited process, local ones first."""
+        """End the processes that were linked to an exited process, starting with the local processes."""
         if entry.links:
             signal = linked_exit_reason(entry)
             for other in entry.links:

@@ -31,7 +31,7 @@ _NO_INSTRUCTIONS: Final[tuple[Instruction, ...]] = ()
 
 
 def start(entry: Entry) -> Sequence[Instruction]:
-    """Mark the fiber as created: enter `alive`, or `paused` if a pause was already requested."""
+    """Mark a process as started: it becomes `alive`, or `paused` if a pause was already requested."""
     entry.enter(ALIVE)
     if entry.pending_pause is None:
         return _NO_INSTRUCTIONS
@@ -72,7 +72,7 @@ def resume(entry: Entry) -> Sequence[Instruction]:
 
 
 def register_handler(entry: Entry, *, present: bool) -> Sequence[Instruction]:
-    """Record whether the guest has a handler. No effect on an ending process."""
+    """Record whether the guest has a pause and resume handler. No effect if the process is ending."""
     if not entry.live:
         return _NO_INSTRUCTIONS
     entry.handler = present

@@ -51,7 +51,7 @@ SpawnRecord = tuple[Entry, Entry | None, Entry | None, tuple[Hashable, ...]]
 
 @record(slots=True)
 class RefusalRecord:
-    """A refused stimulus, or a refused spawn below `ppid`, with the kind of the error."""
+    """Records that the process table refused an event, or a spawn under `ppid`, and the error's type."""
 
     stimulus: Stimulus | None
     ppid: int
@@ -59,7 +59,7 @@ class RefusalRecord:
 
 
 class Recorder:
-    """A ring buffer of the most recent stimuli.
+    """A ring buffer of the process table's most recent input events (stimuli), for debugging.
 
     Args:
         length: the number of stimuli.
@@ -73,12 +73,12 @@ class Recorder:
         """Records a stimulus that is about to be handled."""
 
     def spawned(self, entry: Entry, stimulus: Spawn) -> None:
-        """Replace the last stimulus, a spawn, with a record of the process that it created."""
+        """Replace the most recently recorded event, a spawn, with a record of the process that it created."""
         if self._ring:
             self._ring[-1] = (entry, stimulus.by, stimulus.link_to, stimulus.monitors)
 
     def failed(self, error: Exception, *, refused: bool) -> None:
-        """Record that the last stimulus was refused, or hit a bug that a replay should reproduce."""
+        """Record that the last event was refused, or triggered a bug that a replay should reproduce."""
         if not self._ring:
             return
         last = self._ring[-1]
@@ -88,7 +88,7 @@ class Recorder:
             self._ring[-1] = RefusalRecord(last, 0, type(error).__name__)
 
     def transcript(self) -> str:
-        """Return the recorded stimuli as a transcript, oldest first. Refused stimuli appear as comments."""
+        """Return the recorded events as a transcript, oldest first. Refused events appear as comments."""
         records = list(self._ring)
         writer = _Writer()
         lines = list(writer.setup_lines(records))
@@ -98,7 +98,7 @@ class Recorder:
 
 
 class _Writer:
-    """Writes records in the order in which they happened."""
+    """Formats recorded events as transcript lines, in the order in which they happened."""
 
     def __init__(self) -> None:
         self._holders: dict[int, Entry] = {}  # the process with each pid, at this point of the transcript
@@ -168,7 +168,7 @@ class _Writer:
         self._holders[entry.pid] = entry
 
     def _line(self, stimulus: Any) -> str:
-        """Return a stimulus as a command: its name, its fields in their order, and the requesting process."""
+        """Format an event as a transcript command: its name, its fields, and the requesting process."""
         kind = type(stimulus)
         words = [re.sub(r"(?<=[a-z])(?=[A-Z])", "-", kind.__name__).lower()]
         if kind is HandlerRegistered:

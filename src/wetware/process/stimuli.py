@@ -52,11 +52,12 @@ _KILLED = Killed()
 
 @record(slots=True)
 class Spawn:
-    """Spawn a process. The first instruction is its `Start`, which carries the new entry.
+    """A request to spawn a process. The table's first instruction in response is `Start`, with the new entry.
 
     Attributes:
-        ppid: the parent's pid. If it is 0 or unknown, the parent is the requesting process (a child of INIT
-            would outlive it), or INIT if the node itself requests the spawn.
+        ppid: the parent's pid. If it is 0 or unknown, the requesting process becomes the parent, so that the
+            child cannot outlive it. If the node itself requests the spawn, the parent is then INIT (process
+            1).
         parent: the parent itself, instead of its pid; refused if it has exited.
         budget: the limits shared by the process and its descendants.
         now: seconds since the epoch.
@@ -89,14 +90,14 @@ class Spawn:
 
 @record(slots=True)
 class Started:
-    """The fiber exists and may run."""
+    """An event: the process's fiber (its execution context) has been created and may run."""
 
     entry: Entry
 
 
 @record(slots=True)
 class Stopped:
-    """The fiber has stopped, or could not be started: no code of the process runs any more.
+    """An event: the process has stopped or failed to start, and none of its code will run again.
 
     Attributes:
         entry: the process.
@@ -109,7 +110,7 @@ class Stopped:
 
 @record(slots=True)
 class Released:
-    """The store, descriptors and buffers of the process are released."""
+    """An event: the process's Wasmtime store, descriptors and buffers have been freed."""
 
     entry: Entry
 
@@ -202,7 +203,7 @@ class Unlink:
 
 @record(slots=True)
 class LinkForeign:
-    """Create this node's half of a link to a remote process. Otherwise like `Link`.
+    """Create this node's half of a link to a remote process. In other respects, this is like `Link`.
 
     If the process has ended, `EndForeign` is returned immediately.
 
@@ -218,7 +219,7 @@ class LinkForeign:
 
 @record(slots=True)
 class UnlinkForeign:
-    """Remove a link to a remote process. Otherwise like `Unlink`."""
+    """Remove a link to a remote process. In other respects, this is like `Unlink`."""
 
     entry: Entry
     peer: Hashable

@@ -167,7 +167,7 @@ class ProcessTable:
         return tree(root or self.init, activity)
 
     def transcript(self) -> str:
-        """Return the last stimuli as a transcript that can be replayed (see `recorder.py`)."""
+        """Return the most recent input events as a transcript that can be replayed (see `recorder.py`)."""
         return self._recorder.transcript()
 
     def is_linked_elsewhere(self, peer: Hashable) -> bool:
@@ -177,7 +177,7 @@ class ProcessTable:
     # --- stimuli --------------------------------------------------------------------------------------
 
     def handle(self, stimulus: Stimulus) -> Sequence[Instruction]:
-        """Handle one stimulus and return the resulting instructions, in order.
+        """Handle one input event (stimulus), and return the resulting instructions in order.
 
         Raises:
             EndingError, InitError, ClosedError, LimitError: the stimulus was refused, as documented on its

@@ -83,7 +83,7 @@ class Watchers:
 
     @staticmethod
     def released(entry: Entry, out: list[Instruction]) -> None:
-        """Answer the waits of an ended process, then its monitors."""
+        """Notify the callers that wait for an exited process, and then the callers that monitor it."""
         reason = entry.reason
         assert reason is not None
         if entry.waits:

@@ -52,7 +52,7 @@ class Addresses(Addresses_Server):
         return cls(AddressGrants.parse([granted] if isinstance(granted, str) else granted), loader)
 
     def lent(self) -> Addresses:
-        """Return a copy for another holder, which can be revoked independently."""
+        """Return a copy of this capability for another session, which can be revoked independently."""
         return Addresses(self._granted, self._loader)
 
     def revoke(self, why: str = "the capability was revoked") -> None:
@@ -65,7 +65,7 @@ class Addresses(Addresses_Server):
             site.released()
 
     def _check_not_revoked(self, site: SiteFacade | None = None) -> None:
-        """Raise `FailedError` if the capability was revoked, releasing a site reserved in the meantime."""
+        """Raise `FailedError` if this capability was revoked, after releasing any newly reserved `site`."""
         if self._revoked:
             if site is not None:
                 site.released()
@@ -116,11 +116,11 @@ class SiteFacade(Site_Server):
         return address
 
     def set_leader(self, leader: Process) -> None:
-        """Record the leader process of the application at this address."""
+        """Record the process that represents the web application at this address (its leader)."""
         self._leader = leader
 
     def released(self) -> None:
-        """Release the address if it is unused. Called when the capability has no more holders."""
+        """Release the address if it is unused, because the last reference to this capability is gone."""
         self._reserved.discard(self)
         if self._address is not None:
             self._address.close()
@@ -155,7 +155,7 @@ class SiteFacade(Site_Server):
 
 
 def local_site_of(capability: Any) -> SiteFacade:
-    """Return the site behind a capability. Raises `LocalError` unless it belongs to this node."""
+    """Return the local `SiteFacade` behind a capability. Raises `LocalError` if it is not on this node."""
     server = local(capability)
     if not isinstance(server, SiteFacade):
         raise LocalError("the address must be reserved on the node that runs the application")

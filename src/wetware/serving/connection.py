@@ -372,7 +372,7 @@ class HttpConnection:
             )
 
     def close_when_done(self) -> None:
-        """Close the connection once all responses are sent and the client stops sending (invariant 4)."""
+        """Close the connection once all responses have been sent and the client has stopped sending."""
         self._active_request = None
         self._waiting.clear()
         sends = self._incoming_request is not None or self._header_bytes != 0 or self._socket is not None

@@ -47,10 +47,10 @@ class PendingRequest(Protocol):
     deadline: float
 
     def record(self) -> tuple[Any, ...]:
-        """Return the record that sends the request to the process."""
+        """Return the message that passes this request to the worker process."""
 
     def handle_record(self, kind: int, content: bytes) -> bool:
-        """Handle a record from the process for this request. Return True if it was the last one."""
+        """Handle a message from the worker process about this request. Return True if it was the last one."""
 
     def lost(self, status: int, why: str) -> None:
         """Send an error response on behalf of a process that has failed."""
@@ -175,9 +175,10 @@ class HttpRequest:
     # --- called by the connection
     @property
     def full(self) -> bool:
-        """Whether the connection should pause reading the body.
+        """Whether the connection should pause reading the request body.
 
-        True if a full window of it is waiting for the application, or the worker has a large backlog.
+        This is true if the unread body data fills the flow-control window, or if the worker process has a
+        large backlog.
         """
         crowded = self.worker is not None and self.worker.is_backlogged
         return crowded or len(self.body) + self._unacknowledged >= WINDOW
@@ -191,7 +192,7 @@ class HttpRequest:
         self.worker, self.body, self._unacknowledged = None, b"", 0
 
     def push(self) -> None:
-        """Send the process the body data received since the last call."""
+        """Forward the body data that has arrived since the last call to the worker process."""
         if self.worker is not None and (self.body or self.complete):
             body, self.body = self.body, b""
             self._unacknowledged += len(body)

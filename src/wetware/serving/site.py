@@ -51,7 +51,7 @@ START_SECONDS: Final = 120.0
 
 
 class RunningProcess(Protocol):
-    """The interface that a site needs from a process."""
+    """The methods of a worker process that a `Site` uses."""
 
     def kill(self) -> object:
         """Kill the process."""
@@ -222,7 +222,7 @@ class Site:
         await asyncio.gather(*begun, return_exceptions=True)  # ignore clients whose handshake fails
 
     async def _end_connections(self) -> None:
-        """Wait until all connections have received their responses and are closed (invariant 4)."""
+        """Wait until all connections have received their responses and are closed."""
         for linger in (LINGER_SECONDS, None):
             for connection in list(self.connections):
                 connection.drain(idle=linger is None)
@@ -268,7 +268,7 @@ class Site:
         task.add_done_callback(self._tasks.discard)
 
     async def _run(self) -> None:
-        """Keep one process running for the lifetime of the site."""
+        """Keep one worker process running, restarting it as needed, until the application is closed."""
         while not self._shutdown_started.is_set():
             reason = await self._run_once()
             if self._failures and not self._has_served and (reason is not None or not self.workers):
@@ -315,7 +315,7 @@ class Site:
         self._dispatch(worker, self._dispatcher.add(worker))
 
     def on_worker_free(self, worker: Worker) -> None:
-        """Dispatch the next requests to a worker that has read all its records."""
+        """Dispatch the next requests to a worker that has read all the messages sent to it."""
         self._dispatch(worker, self._dispatcher.next_batch(worker))
 
     def _dispatch(self, worker: Worker, requests: list[PendingRequest]) -> None:

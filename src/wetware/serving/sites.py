@@ -84,7 +84,7 @@ async def reserve(settings: Serve, loader: Loader) -> ReservedAddress:
 
 
 class Sites:
-    """The sites of one node.
+    """The web applications that one node serves.
 
     Args:
         executor: runs the processes.
@@ -100,7 +100,7 @@ class Sites:
         return len(self._sites)
 
     def open(self, address: ReservedAddress, plan: SpawnPlan) -> Process:
-        """Start a web application, and return its leader.
+        """Start a web application, and return the process that represents it (its leader).
 
         Args:
             address: The reserved address. It is released when the site closes, or if this call fails.

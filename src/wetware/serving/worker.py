@@ -84,9 +84,9 @@ class Worker(WorkerSlot):
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
 
     def send_record(self, kind: int, *rest: Any) -> None:
-        """Send a record to the process.
+        """Send a message to the worker process.
 
-        `rest` holds the record's fields, starting with the request number.
+        `rest` holds the fields of the message, starting with the request number.
         """
         if not self.busy:  # until the process has read the record
             self.busy = True
@@ -94,7 +94,10 @@ class Worker(WorkerSlot):
         self._channel.feed(to_program((kind, *rest)))
 
     def forget(self, asked: PendingRequest, *why: int | str) -> None:
-        """Cancel a request whose client is gone. For a WebSocket, `why` is the close code and reason."""
+        """Cancel a request whose client has disconnected.
+
+        For a WebSocket, `why` holds the close code and the close reason.
+        """
         if self.asked.pop(asked.number, None) is not None:
             self.open -= 1
             self.send_record(GONE, asked.number, *why)

@@ -31,10 +31,13 @@ _CHECKED_ARGUMENTS: Final = ("limits", "network", "dirs", "secrets", "secret_hea
 
 
 class Access(Protocol):
-    """A connection to an account's work. Requests may be retried, so they must be idempotent."""
+    """A connection to an account's jobs, services and functions.
+
+    Requests may be retried, so they must be idempotent.
+    """
 
     async def work(self, request: Callable[[Store], Awaitable[T]], /) -> T:
-        """Run a request against the account's records of work."""
+        """Run a request against the account's job, service and function records in the key-value store."""
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
         """Run a request against the blobs of a node."""

@@ -31,13 +31,16 @@ MAX_WAITS_AHEAD: Final = 10_000
 
 
 async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait | None = None) -> bool:
-    """Store an answer. Return False if its wait is over, has an answer, or belongs to no function.
+    """Store an answer for a waiting durable function.
+
+    Return False if the wait has ended, the wait is already answered, or the function does not exist.
 
     Args:
         store: the store prefix of the account's functions.
-        address: `NAME/ID/N`, or `NAME/N` for the current start of that name.
+        address: `NAME/ID/N`, or `NAME/N` for the current instance of the function with that name.
         answer: plain data.
-        shown: the question that a person answers. The caller has checked that this is the right person.
+        shown: the question that was shown to the person who answers. The caller must have verified that
+            person's identity.
     """
     content = plain_data.encode(answer, large_numbers=True)
     as_person = shown is not None

@@ -38,7 +38,7 @@ def may_see_questions(policy: Policy, asker: str, recipient: PeerId) -> bool:
 
 
 class FunctionQuestions:
-    """The open questions of durable functions to people; a `Source`.
+    """An approval `Source` that lists the questions that durable functions have asked people.
 
     Args:
         store: returns the records of work, or None while the cluster has no store.
@@ -108,7 +108,7 @@ class FunctionQuestions:
             return
 
     async def _waits(self) -> AsyncIterator[tuple[Store, Wait]]:
-        """Yield each open question to a person, with the store prefix of its account's functions."""
+        """Yield each unanswered question to a person, with the key prefix of its account's functions."""
         store = self._store()
         account = ""
         while store is not None:

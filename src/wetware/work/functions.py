@@ -111,10 +111,11 @@ class FunctionState:
     """The state of a function.
 
     Attributes:
-        name: the name of this start.
+        name: the name of this instance of the function.
         state: `waiting` (for a timer, an answer or a node), `running`, `done` or `failed`.
         until: when its next timer expires, in seconds since the epoch; None if it has no timer.
-        asks: its open waits by address, each with the person who is asked (if any) and the question.
+        asks: the answers that the function is waiting for, by address. Each entry has the addressee (if any)
+            and the question.
         lines: the source lines at which it waits.
         stays: what keeps it from being suspended or, if it is waiting, from being started.
         reason: its exit reason; None until it has finished.
@@ -172,7 +173,7 @@ class Functions:
             function: a Python function, whose source is sent; source, whose last function is called; or the
                 name of a registered function.
             *arguments: its arguments, as plain data.
-            name: the name of this start; by default, a new unique one.
+            name: the name of the new instance; by default, a generated unique name.
             **spec: its inputs, rights and limits: see `FunctionSpec`.
 
         Raises:
@@ -230,7 +231,7 @@ class Functions:
     async def register(
         self, function: Callable[..., Any] | str, *, name: str = "", **spec: Unpack[FunctionSpec]
     ) -> str:
-        """Store a function that guests with this capability may start, and return its name.
+        """Register a function so that guests with this capability can start it, and return its name.
 
         Registering a name again affects only later starts.
 
@@ -333,10 +334,13 @@ class Functions:
         return state.stdout.decode(errors="replace"), state.stderr.decode(errors="replace")
 
     async def answer(self, address: str, answer: Any = None) -> None:
-        """Answer a function's `expect`. An answer that arrives before the function waits is kept.
+        """Deliver an answer to a function that waits in `expect`.
+
+        An answer that arrives before the function starts waiting is kept.
 
         Args:
-            address: the reply's address; or `NAME/N` for the Nth wait of the current start of that name.
+            address: the reply's address; or `NAME/N` for the Nth wait of the current instance of the function
+                with that name.
             answer: plain data.
 
         Raises:

@@ -164,7 +164,7 @@ class FunctionsObject:
 
     @_with_builtin_errors
     async def answer(self, address: str, answer: Any = None) -> None:
-        """Answer a function's `expect`. This cannot answer questions to people."""
+        """Send an answer to a function that waits in `expect`. Questions addressed to people are excluded."""
         await self._functions.answer(address, answer)
 
     @_with_builtin_errors

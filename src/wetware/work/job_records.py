@@ -21,16 +21,17 @@ __all__ = ["read_attempt_history", "read_attempts", "read_result", "read_retenti
 
 
 def read_retention(use: Item | None) -> float | None:
-    """Return the `keep` setting of a queue; None if it has no readable program."""
+    """Return a queue's result retention time (`keep`), or None if its configuration cannot be read."""
     with contextlib.suppress(LocalError):
         return QueueConfig.read(use.value).keep if use else None
     return None
 
 
 def read_attempt_history(item: Item | None, version: int | None = None) -> AttemptHistory:
-    """Decode a job's attempt history. With `version`, ignore a history that belongs to another result.
+    """Decode a job's attempt history.
 
-    Earlier versions of wetware write a result without updating the history.
+    If `version` is given, ignore a history that was written for a different version of the result. That
+    happens because earlier releases write a result without updating the history.
     """
     with contextlib.suppress(LocalError):
         if item is not None and version in (None, item.version):
@@ -39,7 +40,10 @@ def read_attempt_history(item: Item | None, version: int | None = None) -> Attem
 
 
 def read_attempts(item: Item | None, version: int | None = None) -> tuple[Attempt, ...]:
-    """Return the attempts of a job; with `version`, only if they belong to that result."""
+    """Return the attempts of a job.
+
+    If `version` is given, attempts that were recorded for another version of the result are ignored.
+    """
     found = [
         each
         for each in read_attempt_history(item, version).attempts

@@ -19,7 +19,9 @@ __all__ = ["Attempt", "JobResult", "JobSpec", "JobState"]
 
 
 class JobSpec(CommonWorkSpec, total=False):
-    """The inputs, rights and limits of each job: the arguments of `run` that need no live caller.
+    """The inputs, rights and limits of each job.
+
+    These are the arguments of `run` that can be stored and used after the caller has disconnected.
 
     Attributes:
         stdin: the content of standard input.
@@ -45,7 +47,7 @@ class JobSpec(CommonWorkSpec, total=False):
 
 
 class Attempt(NamedTuple):
-    """One attempt at a job, or at a turn of a durable function.
+    """One attempt to run a job, or to run a durable function until its next suspension.
 
     Attributes:
         number: its number, from 1.
@@ -69,7 +71,7 @@ class JobResult(Result):
     Attributes:
         key: the job's key, or the function's name.
         version: a cursor for `results`. Later results have higher versions.
-        begun: the number of attempts; for a function, the number of turns.
+        begun: the number of attempts; for a function, the number of times that it was started or resumed.
         attempts: the last 20 attempts; empty if a node of an earlier version wrote the result.
     """
 
@@ -94,7 +96,8 @@ class JobState(_JobFields):
         state: `waiting`, `running`, `done` or `failed`.
         begun: the number of attempts so far.
         reason: the exit reason of its last attempt; None if it has no result yet.
-        waiting: for a waiting job, which nodes do not start it, why, and since when.
+        waiting: for a waiting job, the nodes that are not starting it, each with its reason and the time
+            since which it applies.
         attempts: its attempts so far.
         due: the earliest start of a job that was delayed or will be retried, in seconds since the epoch.
     """

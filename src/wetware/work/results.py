@@ -95,7 +95,10 @@ def pack(
 def encode_overflow(
     value: Any, display: Sequence[Mapping[str, str | bytes]], files: Mapping[str, bytes] | None = None
 ) -> bytes:
-    """Return the value, images and files as the content of a blob; empty if they fit into the record."""
+    """Encode a result's value, images and files for storage in a blob.
+
+    Return empty bytes if they are small enough to be stored in the result's record.
+    """
     parts = {"value": value, "display": display, **({"files": files} if files else {})}
     content = plain_data.encode(parts, large_numbers=True)
     return content if len(content) > MAX_INLINE_BYTES else b""
@@ -147,9 +150,9 @@ async def pack_result(
 
 
 def unpack(content: bytes) -> dict[str, Any]:
-    """Decode a result into its fields, with `large` if it has a blob.
+    """Decode a result into its fields. The field `large` is present if part of the result is in a blob.
 
-    Raises `LocalError` for later formats.
+    Raises `LocalError` if the result has a newer format.
     """
     found: dict[str, Any] = plain_data.decode(content)
     if found.pop("form", None) not in {RECORD_FORMAT, _FORMAT_WITH_DISPLAY, _FORMAT_WITH_BLOBS}:

@@ -75,7 +75,9 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 class ServiceSpec(CommonWorkSpec, total=False):
-    """The inputs, rights and limits of each replica: the arguments of `spawn` that need no live caller.
+    """The inputs, rights and limits of each replica.
+
+    These are the arguments of `spawn` that can be stored and used after the caller has disconnected.
 
     Attributes:
         args: the arguments after the program's name.
@@ -133,7 +135,8 @@ class ServiceState:
         trouble: why the last update was rolled back; empty if it was not.
         where: the placement conditions.
         copies: the replicas, by number.
-        waiting: which nodes do not start its replicas, why, and since when.
+        waiting: the nodes that are not starting its replicas, each with its reason and the time since which
+            it applies.
     """
 
     name: str
@@ -207,7 +210,9 @@ class Service:
         fetch_packages: bool = True,
         **spec: Unpack[ServiceSpec],
     ) -> None:
-        """Declare the service: create it, or update and scale it to match. `ready` waits for the replicas.
+        """Create the service, or update and scale it to match the arguments.
+
+        This does not wait for the replicas to start: call `ready` for that.
 
         Repeating the same call changes nothing.
 
@@ -478,7 +483,7 @@ def _check_replicas(replicas: int) -> None:
 
 
 def _slots(found: _Records) -> dict[int, tuple[bytes, int]]:
-    """Return the records of the replicas, by slot."""
+    """Return the service's replica records, keyed by slot number."""
     slots = {
         key.removeprefix(REPLICA_PREFIX): record
         for key, record in found.items()

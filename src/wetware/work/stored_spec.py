@@ -24,7 +24,9 @@ MAX_DURATION_SECONDS: Final = 100 * 365 * 86400.0
 
 
 class CommonWorkSpec(TypedDict, total=False):
-    """The arguments that all kinds of work share. They hold names, which the node resolves at each start.
+    """The arguments that jobs, services and durable functions have in common.
+
+    Resources are given by name, and the node resolves the names each time it starts the program.
 
     Attributes:
         dirs: directories by their paths in the program: the name of a volume, or the CID of a blob.

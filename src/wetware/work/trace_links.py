@@ -34,6 +34,6 @@ def trace_submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[d
 
 
 def task_span(place: RecordKey, runs: AttemptHistory) -> AbstractContextManager[Traced | None]:
-    """Return the span of the attempt or turn that is the last one in `runs`."""
+    """Return the tracing span for the last attempt in `runs`."""
     number = runs.attempts[-1][0] if runs.attempts else 1
     return traced_task(place.name, runs.trace, {"messaging.message.id": place.key, "wetware.attempt": number})

@@ -95,14 +95,14 @@ class Backoff:
 
 @dataclass(frozen=True, slots=True)
 class Start:
-    """Start a child."""
+    """An instruction to start a child process."""
 
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class Stop:
-    """Stop a child that is running or starting."""
+    """An instruction to stop a child process that is running or starting."""
 
     name: str
 

@@ -101,7 +101,7 @@ class ReceivedDatagram:
 
     Attributes:
         sender: the peer id in the datagram; any holder of the cluster key could have forged it.
-        message: the message; empty in a greeting.
+        message: the message; empty in a greeting (a handshake datagram).
         reply: whether to answer with a greeting, since the sender does not know this node's session.
         met: whether this greeting answers a greeting of this node.
         session: the sender's session, for the reply.
@@ -115,7 +115,7 @@ class ReceivedDatagram:
 
 
 class Datagrams:
-    """Seals outgoing datagrams and opens incoming ones, for one run of a node.
+    """Encrypts a node's outgoing datagrams and decrypts incoming ones, from its start until it stops.
 
     Args:
         me: this node.
@@ -152,19 +152,22 @@ class Datagrams:
         self._windows: OrderedDict[tuple[PeerId, int], ReplayWindow] = OrderedDict()
 
     def has_session(self, peer: PeerId) -> bool:
-        """Whether a peer's session is known, so that a message can be sent without a greeting."""
+        """Whether a peer's session id is known, so that a message can be sent without a handshake first."""
         return peer in self._sessions
 
     def greeting(self, nonce: bytes) -> bytes:
-        """Return a greeting for a node whose session is not known yet. `nonce` must be 24 random bytes."""
+        """Return a handshake datagram for a node whose session id is not known yet.
+
+        `nonce` must be 24 random bytes.
+        """
         return self._seal(0, b"", nonce)
 
     def reply(self, heard: ReceivedDatagram, nonce: bytes) -> bytes:
-        """Return the greeting to send in response to a datagram that has `reply` set."""
+        """Return the handshake datagram that answers a received datagram whose `reply` flag is set."""
         return self._seal(heard.session, b"", nonce)
 
     def message(self, to: PeerId, message: bytes, nonce: bytes) -> bytes:
-        """Seal a message for a peer whose session is known."""
+        """Encrypt a message for a peer whose session id is known."""
         return self._seal(self._sessions.get(to, 0), message, nonce)
 
     def _seal(self, theirs: int, message: bytes, nonce: bytes) -> bytes:

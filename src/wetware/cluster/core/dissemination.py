@@ -33,7 +33,7 @@ URGENT_ROUNDS: Final = 3
 
 
 class Dissemination:
-    """The rumours that one node forwards.
+    """The heartbeats and death notices that this node still has to spread by gossip.
 
     Attributes:
         next_batch_time: the time of the next round that includes the batched heartbeats.
@@ -64,7 +64,7 @@ class Dissemination:
         self._deaths[peer] = URGENT_ROUNDS
 
     def cancel_obituary(self, peer: PeerId) -> None:
-        """Stop forwarding an obituary that is wrong or outdated."""
+        """Stop forwarding a node's death notice (obituary), because the notice is wrong or outdated."""
         self._deaths.pop(peer, None)
 
     def forget(self, peer: PeerId) -> None:

@@ -86,7 +86,7 @@ _NO_CHANGE: Final = frozenset({UpsertOutcome.RENEWED, UpsertOutcome.DUPLICATE, U
 
 
 class Gossip:
-    """The membership core of one node.
+    """The state machine of the gossip membership protocol on one node.
 
     Attributes:
         me: this node.
@@ -156,11 +156,11 @@ class Gossip:
 
     @property
     def lag(self) -> int:
-        """The lag that this node publishes, from 0 (on time) to `MAX_LAG`."""
+        """How overloaded this node reports itself to be, from 0 (not at all) to `MAX_LAG`."""
         return self._local_health.lag
 
     def is_news(self, beat: Heartbeat, *, spread: bool = False) -> bool:
-        """Return whether a heartbeat would change anything. If not, its signature need not be verified."""
+        """Return whether a heartbeat has new information. If not, its signature need not be verified."""
         if beat.peer == self.me:
             return beat.version > (self.epoch, self._own.seq)
         known = self.member_list.version(beat.peer)
@@ -169,7 +169,7 @@ class Gossip:
         return spread and beat.peer in self.table and not self._dissemination.has_forwarded(beat)
 
     def is_new_obituary(self, obituary: Obituary) -> bool:
-        """Return whether an obituary would change anything. If not, its signature need not be verified."""
+        """Return whether a death notice has new information. If not, its signature need not be verified."""
         tombstone = self._tombstones.get(obituary.peer)
         return obituary.peer in self.table or (tombstone is not None and obituary.version > tombstone.version)
 
@@ -300,7 +300,7 @@ class Gossip:
             self._dissemination.forward_obituary(peer)
 
     def _declare_dead(self, peer: PeerId, now: float, *, isolated: bool) -> None:
-        """Remove a watched node that timed out, and announce its death unless this node is `isolated`."""
+        """Remove a monitored node that timed out, and announce its death unless this node is `isolated`."""
         record = self.table.get(peer)
         if record is None:
             return
@@ -322,7 +322,7 @@ class Gossip:
             self._send(asked, probe)
 
     def _probe_overdue(self, now: float) -> None:
-        """Probe nodes whose heartbeats are overdue, since rumours do not reach every node."""
+        """Probe nodes whose heartbeats are overdue, since gossip does not reach every node."""
         overdue = [
             record.beat
             for record in self.table
@@ -421,7 +421,8 @@ class Gossip:
     def _handle_own_heartbeat(self, beat: Heartbeat, now: float) -> None:
         """Handle a heartbeat signed with this node's own key.
 
-        A newer epoch means that the clock was ahead during an earlier run.
+        If the heartbeat has a newer boot epoch than this node, the system clock was ahead when the node last
+        started.
         """
         if self._own.supersede(beat):
             self._announce(now)

@@ -67,12 +67,12 @@ class PeerIdentity:
     instance: int
 
     def to_bytes(self) -> bytes:
-        """Serialize this end for a hello or its reply."""
+        """Serialize this identity for the handshake's hello message or its reply."""
         return self.peer.public_key + self.instance.to_bytes(_INSTANCE_BYTES, "big")
 
     @classmethod
     def read(cls, content: bytes) -> PeerIdentity:
-        """Deserialize an end from the output of `to_bytes`."""
+        """Deserialize an identity from the output of `to_bytes`."""
         return cls(PeerId.from_public_key(content[:KEY_BYTES]), int.from_bytes(content[KEY_BYTES:], "big"))
 
 
@@ -83,7 +83,7 @@ class HandshakeError(RemoteError):
 def seal_hello(
     ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: PeerIdentity, nonce: bytes
 ) -> bytes:
-    """Build the connector's hello.
+    """Build the encrypted hello message that the connecting node sends.
 
     Args:
         ring: the keys.
@@ -97,7 +97,7 @@ def seal_hello(
 
 
 def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple[PeerIdentity, bytes]:
-    """Open a hello, and return the connecting node and its challenge.
+    """Decrypt a hello message, and return the connecting node's identity and its challenge.
 
     Raises:
         HandshakeError: the hello is not sealed with a cluster key, or is for another challenge.
@@ -111,12 +111,15 @@ def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple
 def seal_reply(
     ring: KeyRing, ns: str, challenge: bytes, me: PeerIdentity, peer: PeerId, nonce: bytes
 ) -> bytes:
-    """Build the acceptor's reply to `peer`. `ring` must contain only the key that sealed the peer's hello."""
+    """Build the accepting node's encrypted reply to a hello message from `peer`.
+
+    `ring` must contain only the key with which the hello was encrypted.
+    """
     return ring.seal(f"answer/{ns}", challenge + me.to_bytes() + peer.public_key, nonce)
 
 
 def open_reply(ring: KeyRing, ns: str, challenge: bytes, me: PeerId, sealed: bytes) -> PeerIdentity:
-    """Open the acceptor's reply, and return the accepting node.
+    """Decrypt the reply to a hello message, and return the accepting node's identity.
 
     Raises:
         HandshakeError: the reply is not sealed with a cluster key, or is for another hello.

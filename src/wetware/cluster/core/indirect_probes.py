@@ -56,7 +56,10 @@ class IndirectProbes:
         return [peer for peer, due in self._due.items() if now >= due]
 
     def wait(self, subject: PeerId, origin: PeerId, until: float) -> bool:
-        """Register `origin` as waiting for news of `subject`. Return False if a limit is reached."""
+        """Record that node `origin` is waiting for a heartbeat of node `subject`.
+
+        Return False if too many nodes are waiting.
+        """
         waiting = self._waiting.get(subject)
         if waiting is None:
             if len(self._waiting) >= MAX_PROBE_SUBJECTS:
@@ -68,7 +71,7 @@ class IndirectProbes:
         return True
 
     def take_waiters(self, subject: PeerId, now: float) -> list[PeerId]:
-        """Remove and return the nodes that were waiting for news of `subject`."""
+        """Remove and return the nodes that were waiting for a heartbeat of node `subject`."""
         waiting = self._waiting.pop(subject, None)
         return [] if waiting is None else [origin for origin, until in waiting.items() if until > now]
 

@@ -39,7 +39,7 @@ MAX_SAMPLES: Final = 64
 
 
 class Clock:
-    """The time in which this node was running, computed from the machine's time.
+    """A clock that counts only the time in which this node was running, and so excludes stalls.
 
     Attributes:
         stalled: whether the latest reading came after a stall, or a jump forward.
@@ -56,7 +56,7 @@ class Clock:
         self._skipped_seconds = 0.0
 
     def read(self, now: float) -> float:
-        """Convert the machine's time to this node's time, which is monotonic and jumps at most `max_step`."""
+        """Convert a system time to this monotonic clock, which advances at most `max_step` per call."""
         if self._last is None:
             self._last = now
         step = now - self._last
@@ -68,14 +68,14 @@ class Clock:
 
 
 class LocalHealth:
-    """Measures how late a node's periodic tick runs.
+    """Measures how late a node's periodic timer fires, to detect that the node is overloaded.
 
     Args:
         usual: the expected time between two ticks, in seconds.
         interval: seconds between two heartbeats.
 
     Attributes:
-        lag: the additional multiple of the usual timeouts that the node requests; 0 if it is on time.
+        lag: the node asks the others to multiply their timeouts for it by 1 + lag; 0 if it is not overloaded.
     """
 
     __slots__ = ("_interval", "_on_time_seconds", "_recent_delays", "_tick_interval", "_time", "lag")
@@ -91,7 +91,7 @@ class LocalHealth:
         )  # (work until then, delay)
 
     def read(self, now: float) -> float:
-        """Return the machine's time without backward jumps, for heartbeats and times to live."""
+        """Return the system time, adjusted so that it never moves backward, for heartbeats and their TTLs."""
         return self._time.read(now)
 
     def record_tick(self, gap: float) -> None:

@@ -76,7 +76,7 @@ class Channel:
 
 
 class Login:
-    """One login, at the node's end.
+    """The node's side of one challenge-response login.
 
     Attributes:
         challenge: the bytes that the account is asked to sign.

@@ -118,7 +118,10 @@ class MemberList:
         return record.beat.version if record else tombstone.version if tombstone else None
 
     def is_recent(self, age: float, lag: int) -> bool:
-        """Return whether an age in seconds counts as recent for a node with this lag."""
+        """Return whether a heartbeat that is `age` seconds old is still recent, given the sender's `lag`.
+
+        An overloaded node reports a higher lag, which extends its timeouts.
+        """
         return age < self._settings.suspect_after * (1 + lag)
 
     def is_fresh(self, record: Record, now: float) -> bool:
@@ -134,7 +137,7 @@ class MemberList:
         return [(record.beat, max(now - record.heard, 0.0)) for record in records if record is not None]
 
     def obituaries(self, members: Mapping[PeerId, int]) -> list[Obituary]:
-        """Return the obituaries of nodes that were removed here but that another node still lists.
+        """Return the death notices of nodes that this node has removed but another node still lists.
 
         `members` is the other node's member list, which maps peer ids to epochs.
         """

@@ -63,7 +63,7 @@ class Obituary:
 # --- between nodes ---
 @dataclass(frozen=True, slots=True)
 class News:
-    """Heartbeats, each with its age in seconds, and obituaries.
+    """A gossip message with heartbeats (each with its age in seconds) and death notices.
 
     Attributes:
         spread: whether the receiver should forward any new entries.
@@ -92,9 +92,9 @@ class Digest:
 
 @dataclass(frozen=True, slots=True)
 class BucketMembers:
-    """The members (peer and epoch) of the buckets in which two digests differ.
+    """An anti-entropy message with the members (peer and epoch) of the hash buckets that differ.
 
-    `reply` marks the answer to a `BucketMembers`.
+    `reply` is true if the message answers another `BucketMembers` message.
     """
 
     buckets: tuple[int, ...]
@@ -158,9 +158,10 @@ class Left:
 
 @dataclass(frozen=True, slots=True)
 class Superseded:
-    """This node saw a newer epoch of its own key, and moved to an even newer one.
+    """This node received a heartbeat with its own key but a newer boot epoch, and raised its epoch.
 
-    If this happens once, the clock was ahead during an earlier run. If it repeats, two nodes share a key.
+    If this happens once, the system clock was ahead when the node last started. If it happens repeatedly, two
+    nodes are using the same key.
 
     Attributes:
         epoch: the new epoch.

@@ -47,7 +47,7 @@ class OwnHeartbeat:
         self.superseded = 0
 
     def renew(self, now: float, lag: int) -> None:
-        """Create a new heartbeat with the given lag."""
+        """Create a new heartbeat. `lag` reports how overloaded this node is."""
         self.seq += 1
         self.said = now
         beat = self._signer.beat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
@@ -62,13 +62,13 @@ class OwnHeartbeat:
         return record.beat, max(now - record.heard, 0.0)
 
     def ttl(self, lag: int) -> float:
-        """Return a heartbeat's time to live in seconds, for the given lag."""
+        """Return a heartbeat's time to live in seconds, which grows with `lag` (this node's overload)."""
         settings = self._settings
         usual = max(settings.ttl, settings.ttl_per_node * len(self._members.ring))
         return min(usual * (1 + lag), MAX_TTL)
 
     def supersede(self, beat: Heartbeat) -> bool:
-        """Raise this node's epoch above that of a heartbeat signed with its own key.
+        """Raise this node's boot epoch above the epoch in `beat`, a heartbeat signed with this node's key.
 
         Return False, and change nothing, if the heartbeat's epoch is not newer than the current one.
         """

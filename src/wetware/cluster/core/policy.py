@@ -128,7 +128,7 @@ class Grant:
         return self.everything or name in self.names or (name in _TENANT_GRANTS and self.tenant)
 
     def covers(self, other: Grant) -> bool:
-        """Return True if this grant includes every capability of `other` and adds no leash rules."""
+        """Return True if this grant includes every capability of `other` and adds no call restrictions."""
         if any(other.leashes.get(name) != rules for name, rules in self.leashes.items()):
             return False
         return self.everything or (not other.everything and all(name in self for name in other.names))
@@ -173,7 +173,7 @@ class Policy:
         self.revision += 1
 
     def grant_of(self, account: PeerId) -> Grant | None:
-        """Return the grant of an account; None if it may not log in."""
+        """Return the capabilities and limits that an account is granted, or None if it may not log in."""
         if self.rule == "deny":
             return None
         return self.accounts.get(account, self.default if self.rule == "allow" else None)
@@ -247,8 +247,8 @@ class Policy:
     def has_name(self, account: PeerId, name: str) -> bool:
         """Return True if `name` is the account's name in this policy, or its peer id.
 
-        If the policy grants everything to everyone, accounts have no names, and each matches any name that is
-        not a peer id.
+        If the policy grants everything to everyone, accounts have no names. In that case, every account
+        matches any name that is not a peer id.
         """
         if self.rule == "allow" and not self.accounts and self.default.everything and not _is_peer(name):
             return True

@@ -100,7 +100,7 @@ class Limit:
 
 @dataclass(frozen=True, slots=True)
 class To:
-    """Ends the range at a key, inclusive."""
+    """A query constraint that ends the selected range at a key, inclusive."""
 
     index: Index
 

@@ -86,7 +86,8 @@ class Record:
 class Indices:
     """The sorted indices of one set of records, each built on first use.
 
-    An entry is (key, peer): several nodes may have one key, and a node has several keys of `meta`.
+    Each index entry is a (key, peer id) pair. Several nodes can share a key, and one node can have several
+    keys in the `meta` index.
     """
 
     __slots__ = ("_lists",)

@@ -64,10 +64,10 @@ class Settings:
 
 
 class GossipSigner(Protocol):
-    """Signs the heartbeats and obituaries of this node."""
+    """Signs this node's heartbeats and the death notices (obituaries) that it issues."""
 
     def beat(self, epoch: int, seq: int, ttl: int, lag: int) -> Heartbeat:
-        """Sign a heartbeat with the given lag. `ttl` is in milliseconds."""
+        """Sign a heartbeat. `ttl` is in milliseconds, and `lag` reports how overloaded this node is."""
 
     def obituary(self, peer: PeerId, epoch: int, seq: int) -> Obituary:
         """Sign a death notice (obituary) for another node, or for this node if it is leaving."""

@@ -55,7 +55,7 @@ class Tombstones:
         return self._tombstones.get(peer)
 
     def obituary(self, peer: PeerId) -> Obituary | None:
-        """Return a node's obituary, if it has one."""
+        """Return the signed death notice (obituary) of a removed node, or None if there is none."""
         tombstone = self._tombstones.get(peer)
         return None if tombstone is None else tombstone.obituary
 

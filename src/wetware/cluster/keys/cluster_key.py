@@ -122,7 +122,7 @@ class KeyRing:
         self.keys = tuple(keys)
 
     def seal(self, purpose: str, content: bytes, nonce: bytes) -> bytes:
-        """Encrypt bytes for a purpose; `nonce` has 24 random bytes that were never used before."""
+        """Encrypt bytes with a key derived for `purpose`. `nonce` must be 24 fresh random bytes."""
         from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
         if len(nonce) != NONCE_BYTES:

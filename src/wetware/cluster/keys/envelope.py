@@ -49,7 +49,7 @@ _FIELDS: Final = ((_KEY, 36), (_TYPE, 16), (_PAYLOAD, MAX_PAYLOAD), (_SIGNATURE,
 
 
 class EnvelopeError(RemoteError):
-    """An envelope is malformed, is for another use, or has an invalid signature."""
+    """A signed envelope is malformed, was signed for a different purpose, or has an invalid signature."""
 
 
 @dataclass(frozen=True, slots=True)

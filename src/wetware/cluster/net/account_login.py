@@ -28,7 +28,7 @@ class Account(Signer_Server):
         self._signer = signer
 
     async def sign(self, *, challenge: Any, context: Any) -> Any:  # noqa: ARG002 - as the schema names them
-        """Sign a login challenge. A challenge that was issued for another channel is refused."""
+        """Sign a login challenge. A challenge that was issued for another connection is refused."""
         return {"signed": self._signer.sign(bytes(challenge))}
 
 

@@ -111,6 +111,9 @@ def peer_of_certificate(der: bytes) -> PeerId:
 
 
 def key_hash(peer: PeerId) -> bytes:
-    """Return the SHA-256 of a peer's public key (SubjectPublicKeyInfo), which binds a login to a channel."""
+    """Return the SHA-256 of a peer's public key (SubjectPublicKeyInfo).
+
+    The hash binds a login to the TLS connection on which the login takes place.
+    """
     # RFC 8410, section 4: SEQUENCE { SEQUENCE { OID 1.3.101.112 }, BIT STRING }
     return sha256(bytes.fromhex("302a300506032b6570032100") + peer.public_key).digest()

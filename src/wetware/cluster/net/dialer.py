@@ -132,9 +132,10 @@ async def _handshake(
 
 
 class _HandshakeReader(asyncio.BufferedProtocol):
-    """Reads exactly the requested number of bytes, leaving the rest for TLS.
+    """Reads the pre-TLS handshake without consuming any of the TLS bytes that follow it.
 
-    The challenge is read unprompted, because uvloop always starts reading immediately.
+    The server's challenge is read before `read` is first called, because uvloop starts reading as soon as the
+    connection is established.
     """
 
     def __init__(self) -> None:

@@ -136,7 +136,7 @@ class Discovery:
         return True
 
     def _greet_groups(self) -> None:
-        """Greet the multicast groups, including on networks that have appeared since the last call."""
+        """Send a discovery datagram to each multicast group, including on newly added network interfaces."""
         problem: OSError | None = None
         called = False
         for group, _ in self._groups:
@@ -160,7 +160,7 @@ class Discovery:
         )
 
     def _greet_local_nodes(self, now: float) -> None:
-        """Greet the nodes in the runtime directory that are not yet members."""
+        """Send a discovery datagram to each node in the runtime directory that is not yet a member."""
         assert self._local is not None, "there is a directory to look into"
         core = self._membership.core
         absent = {
@@ -176,7 +176,7 @@ class Discovery:
             self._membership.greet((entry.address.host, entry.address.port))
 
     async def _greet_static_address(self, address: Address) -> None:
-        """Send a greeting to a configured address, unless the node there is already a member."""
+        """Send a discovery datagram to a configured address, unless the node there is already a member."""
         try:
             targets = await self._resolve(address)
         except OSError as error:

@@ -110,7 +110,10 @@ class Endpoint:
 
 
 def _check_brackets(advertised: Address) -> None:
-    """Reject a local IPv6 address that has a port but no brackets, since it parses as a different address."""
+    """Reject one of this machine's IPv6 addresses if it was written with a port but without brackets.
+
+    Without brackets, the port would be parsed as part of the address.
+    """
     host, _, port = advertised.host.rpartition(":")
     if not advertised.port and port.isdigit():
         own = own_addresses()

@@ -101,7 +101,7 @@ class GossipError(RemoteError):
 
 @dataclass(frozen=True, slots=True)
 class IncomingGossip:
-    """A parsed message whose relevant signatures have been verified.
+    """A parsed gossip message in which the signatures of all new entries have been verified.
 
     Attributes:
         sender: the sender's peer id as the message claims it.
@@ -256,7 +256,7 @@ def _parse_news(
 
 
 def read_obituary(signed: bytes, core: Gossip | None = None) -> Obituary | None:
-    """Parse and verify an obituary. Return None if `core` already knows it.
+    """Parse and verify a node's death notice. Return None if the gossip state `core` already has it.
 
     Raises:
         EnvelopeError: the bytes are not an obituary, or the signature is wrong.

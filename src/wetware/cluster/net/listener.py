@@ -120,7 +120,7 @@ class Listener:
         self._unauthenticated.pop(connection, None)
 
     def hello_received(self, connection: _UnauthenticatedPeer, transport: asyncio.Transport) -> None:
-        """Check a complete hello, answer it, and begin TLS."""
+        """Verify a peer's complete hello message, send the reply, and start the TLS handshake."""
         said = bytes(connection.said)
         try:
             peer, challenge = open_hello(self.ring, self.ns, connection.challenge, said)
@@ -195,7 +195,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
         """Return the unfilled part of the hello buffer.
 
-        A larger one would consume bytes that belong to TLS.
+        A larger buffer would consume bytes that belong to TLS.
         """
         return memoryview(self.said)[self._filled :]
 

@@ -35,9 +35,9 @@ def _name(address: Address) -> bytes:
 
 
 def listen_locally(beside: socket.socket) -> socket.socket | None:
-    """Bind a Unix socket for the clients of a loopback port.
+    """Bind a Unix socket that local clients can use instead of a loopback TCP port.
 
-    Returns None if no client could reach it, or it cannot be created.
+    Returns None if no client could reach the socket, or if the socket cannot be created.
     """
     address = Address(*beside.getsockname()[:2])
     if address.is_wildcard:
@@ -54,7 +54,10 @@ def listen_locally(beside: socket.socket) -> socket.socket | None:
 
 
 def connect_locally(address: Address) -> socket.socket | None:
-    """Connect to the Unix socket of a port. Return None if it is missing or belongs to another user."""
+    """Connect to the Unix socket of the node that listens on a loopback address.
+
+    Return None if the socket is missing or belongs to another user.
+    """
     if not (address.is_loopback and hasattr(socket, "SO_PEERCRED")):
         return None
     made = socket.socket(socket.AF_UNIX)

@@ -85,7 +85,7 @@ def addresses_of(record: Record) -> list[Address]:
 
 
 class Membership:
-    """The membership of one node.
+    """Runs the gossip membership protocol for one node, over UDP.
 
     Args:
         voice: signs the heartbeats and obituaries of the node.
@@ -161,7 +161,10 @@ class Membership:
 
     @property
     def is_low_latency(self) -> bool:
-        """Whether datagrams are read immediately, because of recent activity or a backlog."""
+        """Whether datagrams are read on arrival instead of once per tick.
+
+        This is the case after recent activity, and while there is a backlog.
+        """
         return self._clock() < self._low_latency_until or bool(self._held_messages) or self._has_backlog
 
     @property
@@ -173,7 +176,7 @@ class Membership:
             udp.resume_reading()
 
     def _note_activity(self) -> None:
-        """Read datagrams immediately for a while, because there is activity."""
+        """Note protocol activity, so that datagrams are read on arrival for a while, not periodically."""
         before = self.is_low_latency
         self._low_latency_until = self._clock() + _LOW_LATENCY_SECONDS
         if not before and self._timer is not None:
@@ -252,7 +255,7 @@ class Membership:
         return found[0] if found is not None and found[0] in self.core.table else None
 
     def connection_lost(self, peer: PeerId) -> None:
-        """Have the core probe a node, since a connection to it has broken."""
+        """Probe a node immediately, because a connection to it has broken."""
         self._execute(self.core.connection_lost(peer, self._clock()))
 
     def greet(self, address: Any) -> None:
@@ -261,7 +264,7 @@ class Membership:
         self._send_datagram(self._datagrams.greeting(self._nonce()), address)
 
     def greet_group(self, group: Any) -> None:
-        """Greet a multicast group, on every network of this machine."""
+        """Send a discovery datagram to a multicast group, on every network interface of this machine."""
         self._note_activity()
         udp = self._sockets.get(_family(group))
         if udp is not None:
@@ -288,7 +291,7 @@ class Membership:
         return True
 
     def _handle_datagram(self, heard: ReceivedDatagram, source: Any, now: float) -> None:
-        """Handle a message or greeting that is addressed to this run of the node."""
+        """Handle a decrypted datagram that is addressed to the current incarnation of this node."""
         sender = heard.sender
         self._remember(sender, source)
         for _, held in self._held_messages.pop(sender, ()):
@@ -313,7 +316,10 @@ class Membership:
             self._execute(self.core.receive(sender, incoming.message, now))
 
     def _introduce(self, peer: PeerId, now: float, left: int) -> None:
-        """Send this node's heartbeat to a peer. Retry up to `left` times until the peer is a member."""
+        """Send this node's heartbeat to a peer.
+
+        Until the peer becomes a member, this is retried up to `left` more times.
+        """
         self._pending_introductions[peer] = (
             now + _GREETING_RETRY_SECONDS * (1 + _MAX_INTRODUCTIONS - left),
             left,

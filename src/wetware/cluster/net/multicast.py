@@ -27,7 +27,7 @@ MULTICAST_V6: Final = Address("ff02::7777", 8822)
 
 
 class Group:
-    """A socket that receives what is sent to a group.
+    """A UDP socket that receives the datagrams sent to a multicast group.
 
     Args:
         address: the group.

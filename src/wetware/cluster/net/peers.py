@@ -170,7 +170,7 @@ class Peers:
     def _incoming(self, peer: PeerId) -> list[Connection]:
         """Return an existing incoming connection from a node, if any.
 
-        The node may not accept new connections.
+        Reusing that connection matters because the node may be unable to accept new ones.
         """
         record = self._membership.record(peer)
         found = self._connections.get(peer, {})
@@ -193,7 +193,10 @@ class Peers:
             raise
 
     def _discard_late_session(self, connection: Connection, _session: Session) -> None:
-        """Discard the session of a slower attempt, and its connection if this node has dialled it."""
+        """Discard a session from a connection attempt that finished after another attempt had succeeded.
+
+        If this node opened the connection, it is closed later unless it is in use by then.
+        """
         if connection in self._outgoing_connections:
             self._close_later_if_idle(connection)
 
@@ -302,7 +305,7 @@ class Peers:
                 log.exception("a callback for a lost node failed")
 
     async def close(self) -> None:
-        """Stop dialling. The vat closes the connections."""
+        """Stop opening new connections. Existing connections are closed by the RPC layer (the vat)."""
         self._closed = True
         self._unsubscribe()
         tasks = list(self._dials.values())

@@ -71,7 +71,7 @@ def _candidate_paths(environment: Mapping[str, str] | None = None) -> list[Path]
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """The entry of a node, for other processes of the same user.
+    """A node's record in the runtime directory, by which the user's other processes find the node.
 
     Attributes:
         peer: the node.

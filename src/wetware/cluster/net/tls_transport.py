@@ -40,9 +40,10 @@ _buffers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, memoryview] = wea
 
 
 class TlsTransport:
-    """A TLS layer that is the protocol of a plain transport, and a transport for the decrypted stream.
+    """A TLS layer between a plain asyncio transport and the application's protocol.
 
-    It derives from neither, so that it can be native code (`compiled_modules.py`).
+    It acts as a protocol toward the plain transport, and as a transport toward the application. It does not
+    inherit from the asyncio base classes, so that it can be compiled to native code (`compiled_modules.py`).
 
     Args:
         raw: the plain transport.

@@ -42,8 +42,8 @@ class UdpSocket:
         receive: called with each datagram and its source; returns whether it has handled the datagram.
 
     Attributes:
-        unsent: the number of datagrams that the system did not take.
-        behind: whether more datagrams had come than the latest turn could handle.
+        unsent: the number of datagrams that the operating system refused to send.
+        behind: whether more datagrams were waiting than the latest read could handle.
     """
 
     def __init__(self, sock: socket.socket, receive: Callable[[bytes, Any], bool]) -> None:
@@ -81,7 +81,7 @@ class UdpSocket:
             self._is_listening = False
 
     def read(self) -> None:
-        """Read the waiting datagrams, up to a bound."""
+        """Read a limited number of the datagrams that are waiting in the socket's buffer."""
         if self._transport is not None:
             return
         looked_at = 0

@@ -49,7 +49,9 @@ T = TypeVar("T", bound="Hashable")
 
 @dataclass(frozen=True, slots=True)
 class CreateLink(Generic[P, T]):
-    """Create the local half, ask the other node to create its half, and report the outcome.
+    """An action: create both halves of a cross-node process link, and report the outcome.
+
+    This node creates its own half first, and then asks the other node to create the other half.
 
     Attributes:
         pair: the two processes.
@@ -62,28 +64,31 @@ class CreateLink(Generic[P, T]):
 
 @dataclass(frozen=True, slots=True)
 class RemoveLink(Generic[P]):
-    """Ask the other node to remove its half, and report the outcome."""
+    """An action: ask the other node to remove its half of a process link, and report the outcome."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
 class RemoveLocalHalf(Generic[P]):
-    """Remove the local half, if there is one."""
+    """An action: remove this node's half of a process link, if that half exists."""
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
 class KillLinkedProcess(Generic[P]):
-    """Remove the local half and kill its process, because the other node is lost."""
+    """An action: remove this node's half of a link and kill the local process.
+
+    This is needed when the connection to the other node is lost.
+    """
 
     pair: P
 
 
 @dataclass(frozen=True, slots=True)
 class CompleteRequest(Generic[T]):
-    """Complete a request, with `error` if it failed."""
+    """An action: complete a link or unlink request, with `error` if the request failed."""
 
     token: T
     error: Exception | None = None
@@ -96,7 +101,7 @@ Instruction = (
 
 @dataclass(slots=True)
 class _Pair(Generic[T]):
-    """The state of a pair: whether it is linked, the step in progress, and the queued requests."""
+    """The state of two processes: whether they are linked, the current step, and the queued requests."""
 
     linked: bool = False
     step: tuple[T, bool] | None = None
@@ -129,11 +134,11 @@ class LinkCoordinator(Generic[P, T]):
             state.queued.pop(token, None)
 
     def on_step_done(self, pair: P, *, stands: bool = True) -> list[Instruction[P, T]]:
-        """Handle the other node's successful completion of the step.
+        """Handle the other node's confirmation that it has created or removed its half of a link.
 
         Args:
             pair: the two processes.
-            stands: for a join, whether the local half still exists. If not, its process is ending.
+            stands: when linking, whether this node's half still exists. If not, the local process is exiting.
         """
         state, token, linked = self._finish_step(pair)
         state.linked = linked and stands
@@ -147,9 +152,10 @@ class LinkCoordinator(Generic[P, T]):
         return [*out, CompleteRequest(token, error), *self._next(pair, state)]
 
     def on_connection_lost(self, pair: P, error: Exception) -> list[Instruction[P, T]]:
-        """Handle the loss of the connection before the other node responded (invariant 4).
+        """Handle a connection loss that happened before the other node responded to a link or unlink step.
 
-        A join still succeeds: linking to a lost process is the same as linking to one that has ended.
+        The local process is killed, because the state of the other half is unknown. A link request still
+        succeeds, because linking to an unreachable process is treated like linking to one that has exited.
         """
         state, token, linked = self._finish_step(pair)
         state.linked = False
@@ -160,7 +166,7 @@ class LinkCoordinator(Generic[P, T]):
         ]
 
     def on_half_removed(self, pair: P) -> None:
-        """Record that the local half is gone, because one of the two processes has ended or is lost."""
+        """Record that this node's half of a link is gone, because one of its processes exited or was lost."""
         state = self._pairs.get(pair)
         if state is not None:
             state.linked = False

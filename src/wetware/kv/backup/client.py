@@ -100,7 +100,10 @@ def _atomic_write(path: Path) -> Iterator[BinaryIO]:
 
 
 class _Download:
-    """A backup in progress. Items are buffered in `spool` until all blobs are written (invariant 2)."""
+    """A backup that is being downloaded. Items are buffered in `spool` until all blobs are written.
+
+    If a blob is deleted during the download, the items are replaced with those of a newer snapshot.
+    """
 
     def __init__(self, writer: BackupWriter, spool: BinaryIO, report: Report) -> None:
         self._writer = writer

@@ -59,7 +59,7 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class BackupServer(Backups_Server):
-    """Backups of the store, as one node serves them.
+    """Serves one node's RPC interface for backing up and restoring the key-value store.
 
     Attributes:
         after_restore: hooks of other features, run once a restore is committed. Each returns warnings.
@@ -161,7 +161,7 @@ class _SnapshotServer(Snapshot_Server):
         self._cids: list[bytes] | None = None
 
     def released(self) -> None:
-        """Free the transfer's slot."""
+        """Stop counting this transfer toward the limit on concurrent transfers."""
         self.transfer.active = False
 
     async def read(self, *, context: Any) -> Any:

@@ -125,7 +125,7 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     """Apply a log entry, and return its encoded outcome for `outcome_of`.
 
     Raises:
-        NewerEntryError: this version does not know the entry's format (invariant 1).
+        NewerEntryError: this version does not know the entry's format.
     """
     version, kind = _ENTRY.unpack_from(entry)
     if version != FORMAT or kind > _END:

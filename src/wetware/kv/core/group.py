@@ -95,8 +95,8 @@ class Route(NamedTuple):
     """The route for a request to the store.
 
     Attributes:
-        kind: `here`: this node's replica. `found`: this node, after it has created a store. `at`: any of
-            `peers`, which have replicas. `ask`: the first of `peers`, after it has created a store.
+        kind: `here` uses this node's replica. `found` creates a store on this node and uses it. `at` uses the
+            replica of any node in `peers`. `ask` has the first node in `peers` create a store, and uses that.
         peers: the peer ids of those nodes, in order of preference.
     """
 
@@ -188,7 +188,7 @@ def next_change(
         voters: the member ids of the voters.
         learners: the member ids of the learners.
         copies: the replicas of all live nodes, by peer id.
-        silent: the seconds of silence of each member that belongs to no live node.
+        silent: for each member without a live node, the seconds for which it has been unreachable.
         zones: the zone of each node that has one, by peer id. Voters are spread over zones.
     """
     zones = zones or {}

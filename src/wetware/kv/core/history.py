@@ -20,13 +20,13 @@ MAX_MEMBERS: Final = 32
 
 
 class Lineage(NamedTuple):
-    """The starts of one member.
+    """The recorded starts of one Raft member, which reveal whether its data was rolled back or cloned.
 
     Attributes:
         peer: the peer id of its node at the last start.
         name: that node's `name` metadata.
         dropped: the number of earlier starts that are not listed.
-        starts: the token and the number of checkpoints of each start, oldest first.
+        starts: the random token and the number of checkpoints of each start, oldest first.
     """
 
     peer: str = ""
@@ -35,17 +35,17 @@ class Lineage(NamedTuple):
     starts: tuple[tuple[str, int], ...] = ()
 
     def started(self, token: str, peer: str, name: str) -> Lineage:
-        """Return the lineage after another start."""
+        """Return a copy of this start history with one more start appended."""
         starts = (*self.starts, (token, 0))
         return Lineage(peer, name, self.dropped + max(len(starts) - MAX_STARTS, 0), starts[-MAX_STARTS:])
 
     def checkpointed(self) -> Lineage:
-        """Return the lineage after another checkpoint."""
+        """Return a copy of this start history in which the latest start has one more checkpoint."""
         token, count = self.starts[-1]
         return self._replace(starts=(*self.starts[:-1], (token, count + 1)))
 
     def extends(self, other: Lineage) -> bool:
-        """Return whether this lineage equals or continues another."""
+        """Return whether this start history equals `other` or is a continuation of it."""
         if not other.starts:
             return True
         at = other.dropped + len(other.starts) - 1 - self.dropped
@@ -60,7 +60,7 @@ History = dict[int, Lineage]
 
 
 def diverged_members(mine: History, theirs: History) -> set[int]:
-    """Return the ids of the members whose lineages diverge between the two histories."""
+    """Return the ids of the Raft members whose recorded starts conflict between the two histories."""
     shared = mine.keys() & theirs.keys()
     return {
         each for each in shared if not (mine[each].extends(theirs[each]) or theirs[each].extends(mine[each]))
@@ -70,7 +70,7 @@ def diverged_members(mine: History, theirs: History) -> set[int]:
 def merge_histories(mine: History, theirs: History, members: set[int]) -> History:
     """Merge two histories that do not conflict.
 
-    At most `MAX_MEMBERS` lineages are retained, with priority for the ids in `members`.
+    The result covers at most `MAX_MEMBERS` Raft members, and prefers those listed in `members`.
     """
     both = mine | {each: new for each, new in theirs.items() if new.extends(mine.get(each, Lineage()))}
     kept = sorted(both, key=lambda each: (each not in members, each))[:MAX_MEMBERS]

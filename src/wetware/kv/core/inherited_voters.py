@@ -35,7 +35,9 @@ RECORD_UNTIL_SECONDS: Final = 60.0
 def select_inherited_voters(
     recorded: Mapping[int, str], voters: Collection[int], claims: Mapping[str, int], granted: Collection[str]
 ) -> dict[int, str]:
-    """Return the peer ids of the inherited voters, by member id.
+    """Return the voters that may stay after an upgrade although they lack the `peering` grant.
+
+    The result maps Raft member ids to peer ids.
 
     Args:
         recorded: the previous result.

@@ -273,7 +273,10 @@ class Keyspace:
         return State(self.revision, self.size, self.leases.copy(), self._rows.copy(), events)
 
     def skip_revisions(self, revisions: int) -> None:
-        """Advance the revision counter. Existing watches fail, because they may have seen lost changes."""
+        """Advance the revision counter by `revisions`.
+
+        Existing watches then fail, because they may have delivered changes that have since been lost.
+        """
         self.revision = self._compacted = self.revision + revisions
         self._events, self._event_bytes = [], 0
 

@@ -53,10 +53,10 @@ class Event(NamedTuple):
 
 
 class Lease(NamedTuple):
-    """The terms of a lease.
+    """The duration of a lease, and the node through which it was granted.
 
     Attributes:
-        seconds: how long the lease lasts while its home is unreachable.
+        seconds: how long the lease lasts while the `home` node is unreachable.
         home: the peer id of the node that serves the lease's holder; empty outside a cluster.
     """
 

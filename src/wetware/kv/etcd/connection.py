@@ -125,7 +125,7 @@ class Connection:
             self._pending.pop(timeout, None)
 
     def interrupt(self) -> None:
-        """Interrupt all pending calls (invariant 2)."""
+        """Interrupt all pending calls, which would hang after a failover or a new Raft term."""
         now = asyncio.get_running_loop().time()
         for timeout, grace in self._pending.items():
             if not timeout.expired():

@@ -147,7 +147,10 @@ class EtcdEngine:
         return Committed(done=False, revision=version, found=tuple(found))
 
     async def _revisions(self, expected: Mapping[str, int], numbering: Numbering) -> dict[str, int]:
-        """Convert expected versions to etcd revisions. For restored keys, this needs an additional read."""
+        """Convert expected store versions to etcd revisions.
+
+        Keys restored from a backup need an extra read.
+        """
         revisions = {
             key: min(version - numbering.offset, _MAX_REVISION) if version else 0
             for key, version in expected.items()

@@ -29,11 +29,11 @@ MAX_CACHED_INDEXES: Final = 2048
 
 
 class EtcdKeyspace:
-    """The keys below `wetware/NAMESPACE/`.
+    """Reads and writes the etcd keys under the prefix `wetware/NAMESPACE/`.
 
     Attributes:
         rpc: etcd's message classes.
-        numbering: the marker, as last read.
+        numbering: the cached content of the marker key, which maps etcd revisions to store versions.
         highest_revision: the highest revision that etcd has reported.
     """
 
@@ -85,7 +85,7 @@ class EtcdKeyspace:
 
     # --- transactions
     async def txn(self, *, idempotent: bool = True, **parts: Any) -> Any:
-        """Run a transaction without comparing the marker."""
+        """Run an etcd transaction without checking whether a restore has changed the version numbering."""
         request = self.rpc.TxnRequest(**parts)
         return await self.connection.call(
             lambda member: member.kv.Txn(request, metadata=member.metadata), idempotent=idempotent
@@ -100,9 +100,9 @@ class EtcdKeyspace:
         *,
         idempotent: bool = True,
     ) -> Any:
-        """Run a transaction on condition that the numbering marker still equals `numbering`.
+        """Run an etcd transaction only if the stored version numbering still equals `numbering`.
 
-        If the marker has changed, update the cached numbering and return None.
+        If a restore has changed the numbering, update the cached value and return None.
         """
         response = await self.txn(
             compare=[*compare, self.compare_revision(NUMBERING_KEY, numbering.revision)],
@@ -119,7 +119,10 @@ class EtcdKeyspace:
         return response
 
     async def run(self, operations: Sequence[Any]) -> tuple[Any, Numbering]:
-        """Run idempotent operations that work with any numbering. Return the response and the numbering."""
+        """Run idempotent operations that do not depend on how etcd revisions map to store versions.
+
+        Return etcd's response and the current `Numbering`.
+        """
         while True:
             numbering = await self.current_numbering()
             if (response := await self.guarded_txn(numbering, operations)) is not None:
@@ -127,9 +130,9 @@ class EtcdKeyspace:
 
     # --- the marker
     async def current_numbering(self, *, fresh: bool = False) -> Numbering:
-        """Return the current numbering. Raises `BrokenError` during a restore.
+        """Return the current mapping from etcd revisions to store versions.
 
-        With `fresh`, the marker is read again if the cached value has expired.
+        With `fresh`, an expired cached value is read from etcd again. Raises `BrokenError` during a restore.
         """
         age = asyncio.get_running_loop().time() - self._read_at
         if self.numbering.restoring or age == math.inf or (fresh and age >= NUMBERING_TTL_SECONDS):
@@ -139,7 +142,7 @@ class EtcdKeyspace:
         return self.numbering
 
     async def refresh(self) -> None:
-        """Read the marker."""
+        """Reload the mapping from etcd revisions to store versions from its marker key."""
         await self.connection.call(self._read_marker)
 
     async def _read_marker(self, member: Member) -> int:
@@ -163,7 +166,10 @@ class EtcdKeyspace:
 
     # --- items
     async def items(self, found: Sequence[Any], numbering: Numbering) -> list[Item]:
-        """Convert etcd's key-values. Restored keys get their original versions."""
+        """Convert etcd's key-value pairs to items.
+
+        Keys restored from a backup get their original versions.
+        """
         boundary, offset, _ = numbering
         indexes = await self._load({kv.create_revision for kv in found if kv.create_revision < boundary})
         items = []

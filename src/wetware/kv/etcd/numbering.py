@@ -38,7 +38,7 @@ _ROW: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
 
 
 class Numbering(NamedTuple):
-    """The content of the marker.
+    """The mapping from etcd revisions to store versions, which a restore saves in a marker key.
 
     Attributes:
         revision: the revision at which the marker was written; 0 if the store was never restored.
@@ -52,7 +52,7 @@ class Numbering(NamedTuple):
 
     @classmethod
     def parse(cls, value: bytes, revision: int) -> Self:
-        """Parse the marker's value."""
+        """Parse the value of the marker key in etcd."""
         kind, _, floor = value.partition(b" ")
         if kind == b"floor" and floor.isdigit():
             return cls(revision, max(int(floor) - revision, 0))
@@ -60,17 +60,20 @@ class Numbering(NamedTuple):
 
     @property
     def floor(self) -> int:
-        """The version of the restore itself. Restored keys have lower versions, later writes higher ones."""
+        """The version assigned to the restore itself.
+
+        Restored keys have lower versions, and later writes have higher versions.
+        """
         return self.revision + self.offset
 
 
 def index_key(revision: int) -> str:
-    """Return the key of the index for the keys that were restored at a revision."""
+    """Return the key that stores the original versions of the keys restored at an etcd revision."""
     return f"{INTERNAL_PREFIX}restored/{revision}"
 
 
 def pack_index(items: Iterable[Item]) -> bytes:
-    """Encode the index of one batch of restored items."""
+    """Encode the original versions of one batch of restored items."""
     return b"".join(_ROW.pack(_digest(item.key), item.version, item.created) for item in items)
 
 

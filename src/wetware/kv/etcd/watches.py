@@ -124,7 +124,7 @@ class Watches:
         return await keyspace.connection.call(start)
 
     async def _receive(self, stream: _Stream) -> tuple[list[Event], int]:
-        """Read one response. Return its events and the last fully received version (0 if there is none)."""
+        """Read one watch response. Return its events and the last fully received version, or 0 if none."""
         keyspace, offset = self._keyspace, stream.numbering.offset
         if stream.member is not keyspace.connection.current or stream.numbering != keyspace.numbering:
             raise BrokenError("the watch stream is outdated after a failover or a restore")

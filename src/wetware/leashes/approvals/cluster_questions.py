@@ -31,7 +31,7 @@ __all__ = ["ClusterApprovals"]
 
 
 class ClusterApprovals:
-    """The approval requests of this node and its peers.
+    """Collects the pending approval requests from this node and from the other nodes.
 
     Args:
         policy: Maps account names to accounts.

@@ -42,7 +42,7 @@ log: Final = logging.getLogger("wetware.services")
 
 
 class _ControlServer(Program_Server):
-    """The approval requests and leashes of one event loop, and their control socket."""
+    """Serves one event loop's approval requests and revocable proxies (leashes) on a control socket."""
 
     def __init__(self) -> None:
         self.open_questions = PendingApprovals(opened=self._on_new_request)
@@ -71,7 +71,7 @@ class _ControlServer(Program_Server):
         return bool(self.shown or await self.open_questions.list())
 
     async def _serve(self) -> None:
-        """Serve the control socket while there is something to show."""
+        """Serve the control socket for as long as there are approval requests or leashes to list."""
         try:
             while await self._has_content():  # a request may have arrived while the socket was closing
                 async with Vat(self) as vat:
@@ -101,7 +101,7 @@ def local_approval_requests() -> PendingApprovals:
 
 
 def register_leash(leash: VisibleLeash) -> None:
-    """Make a leash visible to the user until this program exits."""
+    """List a revocable proxy (leash) in the user's `ww ui` until this program exits."""
     here = _control_server()
     here.shown.append(leash)
     here.open()

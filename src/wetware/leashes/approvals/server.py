@@ -89,7 +89,7 @@ def _fields(question: Question) -> dict[str, object]:
 
 
 class RemoteQuestions:
-    """A `ApprovalSource` backed by a remote `Questions` capability.
+    """An `ApprovalSource` backed by a remote `Questions` capability.
 
     Args:
         find: Returns the capability, reconnecting if necessary.

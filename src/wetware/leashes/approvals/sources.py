@@ -26,7 +26,7 @@ LIST_TIMEOUT_SECONDS: Final = 5.0
 
 
 class AddresseeFilter:
-    """A `ApprovalSource` with only the requests that are addressed to one account.
+    """An `ApprovalSource` with only the requests that are addressed to one account.
 
     Args:
         source: All requests.
@@ -53,7 +53,7 @@ class AddresseeFilter:
 
 
 class MergedSource:
-    """A `ApprovalSource` that merges several others.
+    """An `ApprovalSource` that merges several other sources.
 
     Args:
         sources: Returns the current sources by name.

@@ -85,7 +85,7 @@ Instruction = StartRun | FailRun
 
 
 class Dispatch:
-    """The runs of a pool, and the nodes that they are on.
+    """The state machine that assigns a pool's runs to nodes, and queues runs while all nodes are busy.
 
     Args:
         each: the maximum number of concurrent runs per node; by default derived from its CPU count.

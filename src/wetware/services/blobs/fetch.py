@@ -92,7 +92,7 @@ class BlobFetcher:
 
         Args:
             cid: the blob.
-            source: a holder of the blob, if the caller knows one.
+            source: a node or client that has the blob, if the caller knows one.
             on_progress: a progress callback, called with (bytes received, total bytes).
             slots: limits the caller's concurrent transfers. A shared transfer counts for the caller that
                 started it.
@@ -102,7 +102,7 @@ class BlobFetcher:
             viewer: the account that fetches.
 
         Raises:
-            NoBlobError: no holder supplied the blob; the message lists those that were tried.
+            NoBlobError: no peer supplied the blob; the message lists those that were tried.
             LimitError: the store has no space for the blob.
         """
         while True:
@@ -121,7 +121,7 @@ class BlobFetcher:
     def has(self, cid: BlobCid, viewer: Viewer, *, claim: bool = False) -> bool:
         """Return True if this node stores the blob and the viewer may fetch it.
 
-        With `claim`, also give the viewer a hold on the blob. Blocks on disk I/O.
+        With `claim`, also record the viewer as a user of the blob (see `Hold`). Blocks on disk I/O.
         """
         manifest = self.store.manifest(cid)
         if manifest is None or not viewer.account:
@@ -216,7 +216,7 @@ class _Fetch:
         self.task = asyncio.get_running_loop().create_task(self._run(), name=f"fetch {cid}")
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
-        """Add a holder, or update the bitmap of the pieces that it has. None means that it has all pieces."""
+        """Add a peer to download from, or update the bitmap of its pieces (None if it has all pieces)."""
         self._holders[holder] = pieces
         if self._transfer is not None:
             self._transfer.offer(holder, pieces)
@@ -307,7 +307,7 @@ class _Fetch:
                 self._failures[holder.name] = "does not have it"
 
     async def _manifest(self) -> Manifest:
-        """Return the manifest from the first holder that sends a valid one."""
+        """Return the manifest from the first peer that sends a valid one."""
         asked: set[Holder] = set()
         while True:
             self._holders_changed.clear()
@@ -336,7 +336,7 @@ class _Fetch:
 
 
 def _parse_access(answer: Any) -> Access:
-    """Read a blob's access rights from a node's response to `held`."""
+    """Read a blob's access rights from a node's response to the `held` RPC call."""
     if answer.owner:
         return Access(frozenset((answer.owner,)), private=True, session=True)
     holders = frozenset(answer.holders)

@@ -30,7 +30,10 @@ _PRECEDENCE: Final = ("session", "pin", "named", "cached")
 
 
 class HoldFiles:
-    """The holds of one blob store. Callers of `write` and `all` must hold the store's lock."""
+    """Stores which accounts use each blob (the `Hold` records) on disk.
+
+    Callers of `write` and `all` must have acquired the blob store's lock.
+    """
 
     def __init__(self, root: Path) -> None:
         self._folders = [root / name for name in _FOLDERS]
@@ -38,7 +41,7 @@ class HoldFiles:
         self._indexed_at: list[int] = []
 
     def of(self, digest: str) -> list[Hold]:
-        """Read the holds on a blob from the disk."""
+        """Read a blob's `Hold` records from disk."""
         return [hold for folder in self._folders for hold in _read(folder / digest)]
 
     def all(self) -> Mapping[str, Sequence[Hold]]:
@@ -53,7 +56,7 @@ class HoldFiles:
         return self._index
 
     def write(self, digest: str, holds: Sequence[Hold], size: int = 0) -> None:
-        """Replace the holds on a blob of `size` bytes."""
+        """Replace the `Hold` records of a blob, whose total size is `size` bytes."""
         current = self._folder_mtimes() == self._indexed_at
         holds = sorted(holds, key=lambda hold: _PRECEDENCE.index(hold.kind))
         kept = [hold for hold in holds if hold.kind != "cached"]

@@ -59,7 +59,7 @@ class WrongPieceError(RemoteError):
 
 
 class IncomingBlob:
-    """A transfer into a store. It must be closed, whether or not it finished.
+    """A blob that is being received into a store. Close it even if the transfer did not finish.
 
     Args:
         store: the store.

@@ -29,7 +29,7 @@ class ProgramPieces:
     async def of(cls, content: bytes) -> Self:
         """Hash a program's pieces.
 
-        A large one is hashed in a thread, so that the event loop is not blocked.
+        A large program is hashed in a thread, so that the event loop is not blocked.
         """
         return cls(content) if len(content) <= MAX_BATCH_BYTES else await asyncio.to_thread(cls, content)
 

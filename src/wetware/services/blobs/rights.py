@@ -55,8 +55,8 @@ class InFlightBytes:
     def add(self, size: int, limit: int | None, *, strict: bool = False) -> None:
         """Add `size` bytes to the account's total.
 
-        Unless `strict` is set, the limit is not checked while the total is zero, so that an account that is
-        over its limit can still use its data.
+        If the total is zero and `strict` is not set, the limit is not checked. This lets an account that is
+        over its storage limit still use its data.
 
         Raises:
             LimitError: the total would exceed the limit.
@@ -95,7 +95,7 @@ class InFlightBytes:
 def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool) -> bool:
     """Unpin or remove a blob for an account. Return False if there was nothing to do. Blocks on disk I/O.
 
-    The content stays while another account, or a value of the key-value store, holds it.
+    The content is kept while another account or a value in the key-value store still refers to it.
 
     Raises:
         LocalError: the account cannot release any of the blob's holds, or a program is using it.

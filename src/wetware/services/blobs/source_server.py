@@ -34,7 +34,7 @@ class SourceServer(BlobSource_Server):
         return NODE_VIEWER  # nodes trust each other
 
     def _check(self, cid: BlobCid, *, write: bool = False) -> None:
-        """Raise `FailedError` if the handle may not read, or write, a blob."""
+        """Raise `FailedError` if this handle may not read the blob or, with `write`, may not write it."""
 
     async def _check_readable(self, store: BlobStore, cid: BlobCid) -> None:
         """Raise `NoBlobError` unless the blob is complete and the account can read it."""

@@ -199,14 +199,14 @@ class SpaceManager:
                     changes.append(-_unlink(self._store.content_path(key)))
 
     def _remove_manifest(self, cid: BlobCid) -> int:
-        """Remove a blob's manifest, tree and holds. Return the space that the manifest took."""
+        """Remove a blob's manifest, directory tree and `Hold` records. Return the manifest's size on disk."""
         shutil.rmtree(self._root / "trees" / cid.hex, ignore_errors=True)
         size = _unlink(self._root / "manifests" / cid.hex)
         self._store.holds.write(cid.hex, ())  # last: a blob without holds is not private
         return size
 
     def _refresh_index(self) -> set[str]:
-        """Update the index of manifests, and return the contents that running transfers need."""
+        """Update the index of manifests, and return the file contents that running transfers need."""
         if len(self._references) > _MAX_INDEXED_CONTENTS:
             self._content_sizes.clear()
             self._large_manifests.clear()
@@ -269,7 +269,7 @@ class SpaceManager:
         return sizes
 
     def contents_unique_to(self, names: Iterable[str]) -> set[str]:
-        """Return the keys of the contents that these blobs use and no other blob does."""
+        """Return the content keys of the files that only the given blobs use."""
         named = Counter(key for name in names for key in self._content_sizes.get(name, ()))
         return {key for key, count in named.items() if count == self._references[key]}
 

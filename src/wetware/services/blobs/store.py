@@ -218,7 +218,7 @@ class BlobStore:
         return content
 
     def missing(self, manifest: Manifest, viewer: Viewer = NODE_VIEWER) -> int:
-        """Return how many bytes of a manifest's files are missing here or hidden from the viewer."""
+        """Return how many bytes of a manifest's files are absent from this store or hidden from `viewer`."""
         with self.locked():
             hidden = self.space.contents_unique_to(self.hidden_from(viewer))
         return sum(
@@ -285,7 +285,10 @@ class BlobStore:
         return None if manifest is None else Access.of(holds, session=manifest.session)
 
     def private_to(self, cid: BlobCid) -> str | None:
-        """Return the owner of a saved session: "" for the node, None if the blob is not a session."""
+        """Return the account that owns a saved session.
+
+        Return "" if the node itself owns the session, and None if the blob is not a saved session.
+        """
         access = self.access(cid)
         return max(access.holders, default="") if access is not None and access.session else None
 
@@ -294,7 +297,7 @@ class BlobStore:
         self.hold(cid, Hold("", "pin", name=name))
 
     def hold(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:
-        """Add a hold on a blob, replacing the owner's earlier hold of that kind.
+        """Record that an account uses a blob, replacing the account's earlier `Hold` of the same kind.
 
         Raises:
             NoBlobError: the blob is not in the store.
@@ -309,7 +312,7 @@ class BlobStore:
             self.add_hold(cid, hold._replace(name=hold.name[:_MAX_NAME_LENGTH]), manifest.size)
 
     def add_hold(self, cid: BlobCid, hold: Hold, size: int) -> None:
-        """Add a hold on a blob without checking limits. The caller must hold the store's lock."""
+        """Add a `Hold` record to a blob without checking limits. The caller must have the store's lock."""
         holds = self.holds.of(cid.hex)
         if hold in holds or (hold.kind == "cached" and any(each.owner == hold.owner for each in holds)):
             return
@@ -322,10 +325,10 @@ class BlobStore:
         self.holds.write(cid.hex, [*(old for old in holds if not replaced(old)), hold], size)
 
     def release(self, cid: BlobCid, chosen: Callable[[Hold], bool], *, remove: bool = False) -> list[Hold]:
-        """Release the holds on a blob that `chosen` selects, and return the released holds.
+        """Delete the blob's `Hold` records for which `chosen` returns true, and return those records.
 
-        If `remove` is false, the owners of those holds can still read the blob until it is evicted. If
-        `remove` is true, they lose access, and the blob is removed unless another hold remains.
+        If `remove` is false, the affected accounts can still read the blob until it is evicted. If `remove`
+        is true, those accounts lose access, and the blob is deleted unless it has other holds.
 
         Raises:
             LocalError: the blob would be removed, but a program is using it.
@@ -346,9 +349,9 @@ class BlobStore:
             return gone
 
     def discard(self, cid: BlobCid, chosen: Callable[[Hold], bool]) -> None:
-        """Release the selected holds and remove the blob.
+        """Delete the blob's `Hold` records for which `chosen` returns true, and remove the blob.
 
-        If a program is using the blob, let it be evicted later.
+        If a program is using the blob, it is left for later eviction instead.
         """
         try:
             self.release(cid, chosen, remove=True)
@@ -356,7 +359,7 @@ class BlobStore:
             self.release(cid, chosen)
 
     def all_holds(self) -> list[tuple[BlobCid, Sequence[Hold]]]:
-        """Return a (CID, holds) pair for each blob that has at least one hold."""
+        """Return a (CID, `Hold` records) pair for each blob that has at least one such record."""
         with self.locked():
             return [
                 (BlobCid.from_hex(name), holds)
@@ -365,7 +368,7 @@ class BlobStore:
             ]
 
     def usage(self) -> dict[str, int]:
-        """Return the bytes that each account stores. Content that its blobs share counts once."""
+        """Return the bytes that each account stores. Content shared by an account's blobs is counted once."""
         with self.locked():
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
             return {owner: sum(self.space.sizes(self._retained_by(owner)).values()) for owner in owners}
@@ -407,7 +410,7 @@ class BlobStore:
             )
 
     def unpin(self, cid: BlobCid) -> bool:
-        """Release all holds that protect a blob from eviction. Return True if there were any."""
+        """Remove every pin or other `Hold` that protects a blob from eviction. Return True if it had any."""
         return bool(self.release(cid, lambda hold: hold.kind != "cached"))
 
     def remove(self, cid: BlobCid) -> bool:

@@ -78,7 +78,7 @@ class Holder:
         self._connect = connect
 
     async def source(self) -> BlobSource:
-        """Return the holder's blob source. Raises a `WetwareError` if the holder cannot be reached."""
+        """Return this peer's blob source. Raises a `WetwareError` if the peer cannot be reached."""
         if self._source is None:
             assert self._connect is not None
             self._source = await self._connect()
@@ -126,19 +126,19 @@ class Transfer:
         self.search_finished = False
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
-        """Add a holder, or update the bitmap of the pieces that it has. None means that it has all pieces."""
+        """Add a peer to download from, or update the bitmap of its pieces (None if it has all pieces)."""
         self._holders.setdefault(holder, 0)
         self._download.offer(holder, pieces)
         self.news.set()
 
     def drop_reasons(self) -> dict[str, str]:
-        """Return a mapping from the name of each dropped holder to the reason why it was dropped."""
+        """Return the reason why each dropped peer was dropped, keyed by the peer's name."""
         return {
             str(getattr(holder, "name", holder)): why for holder, why in self._download.drop_reasons().items()
         }
 
     async def run(self) -> bool:
-        """Fetch all missing pieces. Return False if no remaining holder has them.
+        """Fetch all missing pieces. Return False if no remaining peer has them.
 
         Raises:
             LimitError: there is no space for the pieces.
@@ -172,7 +172,7 @@ class Transfer:
             self._on_progress(self._initial_bytes + self._download.received, self._size)
 
     def _send_requests(self) -> None:
-        """Send requests to the holders round-robin, until the windows are full."""
+        """Send requests to the peers round-robin, until each has its maximum number of requests in flight."""
         loop = asyncio.get_running_loop()
         asked = True
         while asked:

@@ -118,7 +118,7 @@ class Upload:
         return cid
 
     def _claim_existing(self, cid: BlobCid) -> bool:
-        """Give the account a hold on the blob if the store has it already. Return True if so."""
+        """If the store already has the blob, record the account as one of its users and return True."""
         with self._store.locked():
             manifest = self._store.manifest(cid)
             if manifest is not None and self._viewer.account:

@@ -150,7 +150,7 @@ class NodeStore(Generic[K]):
             self.changed(name)
 
     def shared_names_for(self, name: str) -> SharedNames | None:
-        """Return the `SharedNames` if this name or prefix is cluster-wide, else None."""
+        """Return the `SharedNames` that manages a cluster-wide name or prefix, or None for a local name."""
         if self._shared is None and is_shared(name) and self._make_shared is not None:
             self._shared = self._make_shared()
         return self._shared if is_shared(name) else None
@@ -202,7 +202,7 @@ class NodeStore(Generic[K]):
         self._schedule_sweep()
 
     def sweep(self, *, ask: bool) -> None:
-        """Check the next batch of entries for lost providers.
+        """Check whether the providers of the next batch of entries are gone, and mark such entries as lost.
 
         If `ask` is true, also ping remote providers.
         """

@@ -78,7 +78,9 @@ class Channel(Generic[T]):
 
     @classmethod
     async def make_at(cls, session: Session, kind: type[T], capacity: int = 0) -> Channel[T]:
-        """Create a channel on a session's node. It outlives this process while others hold it.
+        """Create a channel on a session's node.
+
+        The channel outlives this process for as long as other processes hold a handle to it.
 
         Raises:
             LocalError: the session was not granted `channels`.
@@ -198,9 +200,9 @@ class Channel(Generic[T]):
 
 
 async def _reject(call: Any) -> None:
-    """Put back the value that a cancelled call has taken.
+    """Return the value that a cancelled receive call has taken to its channel.
 
-    A response that arrives later is released automatically, which has the same effect.
+    If the call's response has not arrived yet, it is released on arrival, which also returns the value.
     """
     if call.done:
         with contextlib.suppress(WetwareError):

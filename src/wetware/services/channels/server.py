@@ -182,7 +182,7 @@ def resolve_outcomes(outcomes: Sequence[Outcome]) -> None:
 
 
 def _own_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
-    """Return the outcome of a just-started operation, if any, and resolve the other outcomes."""
+    """Return the outcome of `operation` if it completed immediately, and wake the other completed ones."""
     own = None
     for outcome in outcomes:
         if outcome.operation is operation:
@@ -259,7 +259,7 @@ class _Delivery(Delivery_Server):
 
 
 class _ReceivingServer(Receiving_Server):
-    """One receiver's attachment to a channel, with its unacknowledged values."""
+    """Serves one receiver of a channel, and tracks the values that it has not yet acknowledged."""
 
     __slots__ = ("_channel", "_items")
 

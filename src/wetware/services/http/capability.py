@@ -51,7 +51,7 @@ MAX_REDIRECTS: Final = 20
 
 
 class RequesterServer(Requester_Server):
-    """The HTTP capability of one holder of a grant.
+    """An HTTP capability given to one program or session, limited to the requests that a grant permits.
 
     Args:
         sender: returns the grant's sender.
@@ -200,17 +200,17 @@ class Http(RequesterServer):
         super().__init__(make, Permission(scope, checked_methods(methods), added))
 
     def lent(self) -> RequesterServer:
-        """Return an equivalent capability for another holder, which can be revoked separately."""
+        """Return a copy of this capability for another program, which can be revoked separately."""
         return _RevocableRequester(self)
 
     def released(self) -> None:
-        """Close the connections once they are idle. Called when the capability has no holders left."""
+        """Close the connections once they are idle, because the last reference to this capability is gone."""
         if self._cached_sender is not None:
             self._cached_sender.close_when_idle()
 
 
 class _RevocableRequester(RequesterServer):
-    """One holder's separately revocable copy of an `Http` capability."""
+    """A copy of an `Http` capability that can be revoked without affecting other copies."""
 
     __slots__ = ("_parent_grant",)
 
@@ -221,14 +221,14 @@ class _RevocableRequester(RequesterServer):
         self._parent_grant = lender
 
     def add(self, secrets: Mapping[str, Mapping[str, str]]) -> None:
-        """Add secret headers for this holder only. Raises `LocalError` if they are invalid, like `Http`."""
+        """Add secret headers to this copy of the capability only. Raises `LocalError` if they are invalid."""
         current = self._permission
         added = Secrets(secrets, current.secrets)
         added.check(self._parent_grant.granted)
         self._permission = Permission(current.scope, current.methods, added)
 
     def released(self) -> None:
-        """Close the grant's idle connections when this holder goes away. Other holders reconnect."""
+        """Close the shared idle connections when this copy is released. Other copies reconnect as needed."""
         self._parent_grant.released()
 
 

@@ -38,7 +38,7 @@ def status_of(error: WetwareError) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Permission:
-    """The requests that a holder may send.
+    """The HTTP requests that a capability permits.
 
     Attributes:
         scope: the permitted hosts.

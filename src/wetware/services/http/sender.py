@@ -25,7 +25,7 @@ MAX_PENDING_REQUESTS: Final = 1024
 
 
 class Sender:
-    """Sends the HTTP requests of one grant, over connections that all holders of the grant share.
+    """Sends the HTTP requests of one `Http` capability and its copies, over a shared connection pool.
 
     Args:
         scope: the grant's root scope, which determines connection routes.

@@ -80,16 +80,16 @@ def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> 
 
 
 class Lendable(Protocol):
-    """A capability that can be given to several holders and revoked for each separately."""
+    """A capability that can be copied for several programs, so that each copy can be revoked separately."""
 
     def lent(self) -> Any:
-        """Return an equivalent capability for another holder, with its own `revoke` method."""
+        """Return a copy of this capability that has its own `revoke` method."""
 
 
 class AccountNetwork(Generic[K]):
     """The network capabilities that a node grants to accounts. K is the type that identifies an account.
 
-    Each session gets its own capabilities, so that those of one account can be revoked.
+    Each session gets its own capabilities, so that one account can be revoked without affecting the others.
     """
 
     def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: Lendable) -> None:

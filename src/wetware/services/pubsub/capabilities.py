@@ -118,12 +118,12 @@ class PubSub:
 
 
 class _AccountState:
-    """The holder of a router, and of the topics and subscriptions derived from it.
+    """The state that an account's router, topic handles and subscriptions share.
 
     Attributes:
-        account: the holder's account.
+        account: the account.
         quota: the account's quota.
-        waiting: the events that wake the holder's subscriptions.
+        waiting: the events that wake the account's subscriptions.
         revoked: why the account's access was revoked; empty if it was not.
     """
 
@@ -148,7 +148,7 @@ class _AccountState:
 
 
 class Subscription:
-    """A mailbox, with the event that wakes its reader."""
+    """A subscriber's message queue, with the event that wakes the subscriber."""
 
     __slots__ = ("_holder", "_not_empty", "mailbox")
 

@@ -62,7 +62,7 @@ class Delivery:
         self._signed_params: Content | None = None
 
     def packed_params(self) -> Content:
-        """Return the parameters for `deliverRow`."""
+        """Return the parameters for `deliverRow`, the RPC method that takes a packed batch."""
         if self._packed_params is None:
             batch = self._batch
             sizes, contents = pack_messages(batch.messages)
@@ -73,7 +73,7 @@ class Delivery:
         return self._packed_params
 
     def signed_params(self) -> Content:
-        """Return the parameters for `deliver`."""
+        """Return the parameters for `deliver`, the RPC method that takes a signed batch."""
         if self._signed_params is None:
             payload, signature = encode_batch(self._key, self._batch)
             self._signed_params = Relay_Receiver_DeliverParams.new(batch=payload, signature=signature)._m  # noqa: SLF001
@@ -129,7 +129,7 @@ class Outbox:
         return len(self._in_flight) >= BUSY_IN_FLIGHT
 
     def set_receiver(self, receiver: Relay_Receiver, *, rows: bool) -> None:
-        """Send to this receiver from now on. `rows` says whether it supports `deliverRow`."""
+        """Send future batches to `receiver`. `rows` is true if it supports packed batches (`deliverRow`)."""
         hook = hook_of(receiver)
         if hook is not self._receiver:
             self._receiver = hook
@@ -182,7 +182,8 @@ class Outbox:
     def _catch_up(self) -> None:
         """Send the latest sequence numbers of the topics whose last batches were dropped.
 
-        Otherwise the node would notice the gap only with the next message, which may never come.
+        Otherwise the receiving node would detect the loss only when the next message arrives, which may never
+        happen.
         """
         behind, self._topics_with_drops = self._topics_with_drops, set()
         for name in behind:

@@ -62,7 +62,7 @@ class RelayPeers(Protocol):
 
 
 class Relays:
-    """This node's part of pub/sub between nodes, from `start` to `close`.
+    """Exchanges pub/sub messages and subscriptions with the other nodes, between `start` and `close`.
 
     Args:
         pubsub: the topics of this node.
@@ -210,7 +210,7 @@ class Relays:
                     outbox.put(delivery)
 
     def on_acknowledged(self) -> None:
-        """Flush the batched messages now, because a node has acknowledged a batch and has capacity."""
+        """Send the pending messages now, because a node has acknowledged a batch and can accept more."""
         if self._flush_delayed and self._flush is not None:
             self._flush.cancel()
             self._flush = self._loop.call_soon(self._flush_now)

@@ -117,7 +117,7 @@ def _connection_lost_error(error: OSError) -> BrokenError:
 
 
 class DialerServer(Dialer_Server):
-    """The dialer of one holder of a grant.
+    """A capability to open TCP connections, given to one program or session.
 
     Args:
         scope: the permitted hosts and ports.
@@ -148,7 +148,7 @@ class DialerServer(Dialer_Server):
         self._scope.revoke(why)
 
     def lent(self) -> DialerServer:
-        """Return an equivalent capability for another holder, which can be revoked separately."""
+        """Return a copy of this capability for another program, which can be revoked separately."""
         return DialerServer(
             self._scope.narrowed(()),
             self._default_destination,

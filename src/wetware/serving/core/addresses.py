@@ -24,7 +24,7 @@ __all__ = ["AddressGrants"]
 
 @dataclass(frozen=True, slots=True)
 class AddressGrants:
-    """The addresses of a grant.
+    """The addresses on which programs are allowed to listen.
 
     Attributes:
         entries: the hosts and ports; a port of None stands for every port.

@@ -28,10 +28,10 @@ BATCH_SECONDS: Final = 0.05
 
 
 class WorkerSlot:
-    """A process, as the dispatcher sees it.
+    """The dispatcher's record of one worker process.
 
     Attributes:
-        busy: whether the process was sent records that it has not read yet, as far as is known.
+        busy: whether the process is believed to have messages that it has not read yet.
         open: the number of requests that the process is handling.
         used: whether the process has had a request.
         together: the process's current batch size.
@@ -54,7 +54,7 @@ P = TypeVar("P", bound=WorkerSlot)
 
 
 class Dispatcher(Generic[P, R]):
-    """The processes of one site, and the requests that wait for them.
+    """Assigns a web application's requests to its worker processes, and queues them while all are busy.
 
     Args:
         once: whether each process gets only one request.
@@ -114,6 +114,6 @@ class Dispatcher(Generic[P, R]):
         return self.next_batch(place)
 
     def remove(self, place: P) -> None:
-        """Remove a process: it gets no more requests."""
+        """Remove a worker process, so that no more requests are assigned to it."""
         if place in self.places:
             self.places.remove(place)

@@ -86,18 +86,18 @@ _EXTENSION_MARKER: Final = "a newer version of wetware "
 
 
 def wait_number(text: str) -> int:
-    """Parse the number of a wait. Return 0 if the text is not a valid number."""
+    """Parse the sequence number of a durable function's wait. Return 0 if the text is invalid."""
     return int(text) if text.isascii() and text.isdecimal() and len(text) < 10 and text[0] != "0" else 0
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """A function's report about its waits (`guest/functions.py`).
+    """A durable function's report of the timers and answers that it waits for (`guest/functions.py`).
 
     Attributes:
-        asks, approvals, lines, stays: see `Function`; `asks` has no times.
+        asks, approvals, lines, stays: the same as in `Function`, except that `asks` has no timestamps.
         until: the time of its next timer, in seconds since the epoch; infinite if there is none.
-        rests: True if it can be suspended.
+        rests: True if the function can be suspended.
         warnings: see `Function`. The node adds them.
     """
 
@@ -130,22 +130,24 @@ class Report:
 
 @dataclass(frozen=True, slots=True)
 class Function(Task):
-    """A function that has not finished.
+    """The stored record of a durable function that has not finished.
 
     Attributes:
         turn: the number of states saved so far.
-        asks: its open waits, by number: the person who is asked, the question, and since when.
+        asks: the answers that the function is waiting for, by wait number. Each entry has the addressee, the
+            question, and the time at which it was asked.
         lines: the source lines at which it waits.
         stays: what prevents its suspension; empty if nothing does.
         started: its start time, in seconds since the epoch.
         named: see `needs_newer_node`.
-        runtime: `RUNTIME_VERSION` if nodes of format 4 cannot run it, else 0. The following fields are set
-            only together with this one.
+        runtime: `RUNTIME_VERSION` if older nodes (data format 4) cannot run it, else 0. The following fields
+            are set only together with this one.
         unique: True if its idempotency keys and addresses include `start_id`.
         waits: the highest wait number that the saved state has reached.
         approvals: the numbers of the waits that need a yes or no.
         warnings: why some of its questions may never be answered.
-        closed: a digest of each question that left `asks` but is not yet behind the saved state, by number.
+        closed: a hash of each question that was removed from `asks`, by wait number. It is kept until a saved
+            state has reached that wait.
     """
 
     turn: int = 0
@@ -162,11 +164,11 @@ class Function(Task):
     closed: Mapping[str, Any] = field(default_factory=dict)
 
     def content(self) -> bytes:
-        """Encode the record. If `runtime` is set, use a form that format 4 can list but never runs.
+        """Encode the record. If `runtime` is set, older nodes (format 4) can list it but never run it.
 
-        Clients of format 4 fail a whole listing on one unknown field, and its nodes start any function that
-        has no holder and is due or answered. So the encoded record has a nonexistent holder and is never due.
-        The last entry of `stays` carries the real values and the new fields.
+        Older clients fail a whole listing on an unknown field, and older nodes start any unclaimed function
+        that is due or answered. The encoded record therefore appears to be claimed by a nonexistent lease and
+        is never due. The real values and the new fields are stored in the last entry of `stays`.
         """
         if not self.runtime:
             return Record.content(self)
@@ -191,11 +193,14 @@ class Function(Task):
 
     @property
     def last_wait(self) -> int:
-        """The highest number of a wait that is known to have started."""
+        """The highest sequence number among the waits that the function is known to have started."""
         return max([self.waits, *(wait_number(str(number)) for number in self.asks)])
 
     def identity(self, name: str) -> str:
-        """Return the prefix of the function's answer addresses. Idempotency keys are also derived from it."""
+        """Return the prefix of the addresses to which answers for this function are sent.
+
+        The function's idempotency keys are also derived from this prefix.
+        """
         return f"{name}/{self.start_id}" if self.unique else name
 
     def upgraded(self) -> Function:
@@ -206,11 +211,14 @@ class Function(Task):
         return replace(self, runtime=RUNTIME_VERSION, unique=not self.begun)
 
     def is_answered(self, number: str, answers: Collection[str], early: Collection[str]) -> bool:
-        """Return True if an open wait has an answer, given the numbers of the stored answers."""
+        """Return True if the function is waiting for an answer that has already been stored.
+
+        `answers` and `early` contain the wait numbers of the stored answers.
+        """
         return number in self.asks and (number in answers or (number in early and not self.asks[number][0]))
 
     def with_report(self, report: Report, now: float) -> Function:
-        """Return a copy of the record, updated with the waits in a report."""
+        """Return a copy of the record, updated with what the function has reported that it waits for."""
         asks = {
             number: [to, what, self.asks[number][2] if number in self.asks else now]
             for number, (to, what) in report.asks.items()
@@ -224,7 +232,7 @@ class Function(Task):
         )
 
     def _question_digests(self) -> dict[str, Any]:
-        """Return the digests of the questions that stored answers may refer to, by number."""
+        """Return a hash of each question that a stored answer may refer to, keyed by wait number."""
         return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
 
     def changed_questions(self, report: Report) -> list[str]:
@@ -337,15 +345,15 @@ class FunctionOutcome(Record):
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """A function's wait for an answer.
+    """An answer that a durable function is waiting for.
 
     Attributes:
-        place: the function's record.
+        place: the key of the function's record.
         number: the number of the wait.
         to: the person who is asked; empty if any program that knows the address may answer.
         what: the question.
         since: when it was asked, in seconds since the epoch.
-        address: its answer address.
+        address: the address to which the answer must be sent.
         approval: True if it needs a yes or no.
     """
 
@@ -379,7 +387,7 @@ def functions_prefix(account: str) -> str:
 
 
 def open_waits(place: RecordKey, function: Function) -> list[Wait]:
-    """Return a `Wait` for each answer that the function is waiting for."""
+    """Return a `Wait` for each answer that the durable function is waiting for."""
     prefix = function.identity(place.key)
     return [
         Wait(
@@ -392,10 +400,11 @@ def open_waits(place: RecordKey, function: Function) -> list[Wait]:
 def idempotency_key_of(
     place: RecordKey, turn: int, name: str, method: str, arguments: bytes, repeated: int
 ) -> str:
-    """Return the idempotency key of a call. The key of `place` is the function's `identity`.
+    """Return the idempotency key for a call that a durable function makes.
 
-    The key covers the object, the method, the arguments, and how often the same call was already made in this
-    turn. A repeated turn therefore gives its calls the same keys, in whichever order its tasks make them.
+    The key is derived from the object, the method, the arguments, and the number of identical calls since the
+    function last resumed. If that execution is retried, its calls get the same keys, even in a different
+    order. `place.key` must be the function's `identity`.
     """
     encoded = plain_data.encode([str(place), turn, name, method, arguments, repeated])
     return blake2b(encoded, digest_size=16).hexdigest()

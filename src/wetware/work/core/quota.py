@@ -60,7 +60,10 @@ class WorkQuota:
         self._usage.clear()
 
     def reload_limits(self) -> list[str]:
-        """Reload all quotas. Return the accounts that newly have a quota, whose records must be counted."""
+        """Reload all quotas, and return the accounts that had no quota before.
+
+        The existing records of these accounts have not been counted yet.
+        """
         uncounted = []
         for account, usage in list(self._usage.items()):
             limit = self._limit(account)
@@ -102,7 +105,10 @@ class WorkQuota:
             )
 
     def exceeded(self, account: str) -> Limit | None:
-        """Return the exit reason for an account's jobs if its results fill the quota, or else None."""
+        """Return the exit reason with which to fail an account's jobs if their results fill its quota.
+
+        Return None if the account still has space.
+        """
         usage = self._of(account)
         if usage.quota is None or usage.results < usage.quota:
             return None

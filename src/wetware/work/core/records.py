@@ -128,24 +128,24 @@ def _types(kind: type) -> dict[str, tuple[type, ...]]:
 
 
 def needs_newer_node(spec: Mapping[str, Any], *more: str) -> bool:
-    """Return whether a spec uses arguments that early nodes cannot resolve, or any of the names in `more`.
+    """Return whether `spec` uses an argument that old nodes do not support, or one named in `more`.
 
-    If so, the record sets its field `named`, so that nodes of commit `3536b533` leave it to newer nodes.
+    If so, the record sets its field `named`, which makes nodes of commit `3536b533` skip the record.
     """
     return not spec.keys().isdisjoint(("secrets", "secret_headers", "patience", *more))
 
 
 @dataclass(frozen=True, slots=True)
 class Task(Record):
-    """A record that one node at a time runs.
+    """The stored record of a unit of work, which at most one node runs at a time.
 
     Attributes:
         begun: the number of attempts so far.
-        holder: the lease of the node that runs it; 0 for none.
+        holder: the lease id of the node that runs the task; 0 if no node has claimed it.
         due: its earliest start, in seconds since the epoch; infinite if it waits for an event instead.
         priority: tasks with a higher priority start first.
-        fence: the fencing token of the current run, which is the record's version at the claim; 0 while the
-            record still has that version. Each later run has a higher token.
+        fence: the fencing token of the current run, which is the version that the record got when it was
+            claimed. The field is 0 until the record is modified again. Each later run has a higher token.
     """
 
     begun: int = 0
@@ -172,7 +172,9 @@ class Job(Task):
 
 @dataclass(frozen=True, slots=True)
 class AttemptHistory(Record):
-    """A job's attempt history and other details, stored separately because older readers reject them.
+    """A job's attempt history and other details.
+
+    They have their own record, because older nodes reject unknown fields in the job's record.
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
@@ -214,16 +216,21 @@ class QueueConfig(Record):
 
     @property
     def kind(self) -> str:
-        """The key for this record. A record with newer settings gets a key that older nodes do not read."""
+        """The store key for this record.
+
+        A record that uses newer settings is stored under a different key, which older nodes do not read.
+        """
         return PROGRAM_KEY if self.at_once or self.rate or self.keep or self.named else QUEUE_CONFIG_KEY
 
 
 @dataclass(frozen=True, slots=True)
 class QueueClaim(Record):
-    """The record that every claim writes in a queue with a concurrency or rate limit.
+    """A per-queue record that serializes job claims, to enforce a concurrency or rate limit.
+
+    A node writes this record each time it claims jobs from a queue that has such a limit.
 
     Attributes:
-        until: the time until which the rate limit is used up, in seconds since the epoch.
+        until: the earliest time at which the rate limit allows another start, in seconds since the epoch.
     """
 
     until: float = 0.0
@@ -245,7 +252,7 @@ class RecordKey(NamedTuple):
 
     @classmethod
     def parse(cls, key: str) -> RecordKey | None:
-        """Parse a key of the store. Return None if it is not a key of work."""
+        """Parse a key of the store. Return None if it is not the key of a job, service or function record."""
         parts = key.split("/", 3)
         if len(parts) < 4 or f"{parts[0]}/" != WORK_PREFIX:
             return None

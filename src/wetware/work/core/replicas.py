@@ -106,7 +106,7 @@ class Version(Record):
 
 @dataclass(frozen=True, slots=True)
 class Placement(Record):
-    """Records that a node has agreed to run `version` as the successor of the replica in `slot`."""
+    """Records that a node has agreed to run `version` as the replacement for the replica in `slot`."""
 
     version: int = 0
     slot: int = 0
@@ -146,7 +146,7 @@ class Replica(Task):
 
 
 class Step(Enum):
-    """An action of the node that holds a replica."""
+    """The next action for the node that runs a replica."""
 
     NOTHING = auto()
     REPLACE = auto()
@@ -156,17 +156,17 @@ class Step(Enum):
 
 
 def replica_of(slot: int) -> int:
-    """Return the number of the replica in a slot."""
+    """Return the replica number for a record slot. Each replica has two slots, for rolling updates."""
     return slot % SURGE_SLOT_OFFSET
 
 
 def other_slot(slot: int) -> int:
-    """Return the other slot of the same replica."""
+    """Return the replica's other record slot. Each replica has two slots, for rolling updates."""
     return slot + SURGE_SLOT_OFFSET if slot < SURGE_SLOT_OFFSET else replica_of(slot)
 
 
 def surplus_slot(service: Service, copies: Mapping[int, Replica]) -> int | None:
-    """Return a slot that is no longer needed after a scale-down or a replacement, or None."""
+    """Return the slot of a replica record that is left over from a scale-down or an update, or None."""
 
     def rank(slot: int) -> tuple[bool, bool, bool, int]:
         copy = copies[slot]
@@ -205,13 +205,13 @@ def rolled_back(service: Service, why: str) -> Service:
 
 
 def next_step(service: Service, copies: Mapping[int, Replica], versions: int, number: int) -> Step:
-    """Return what the holder of a replica has to do for its service now.
+    """Return the next action for the node that runs one of a service's replicas.
 
     Args:
         service: the desired state.
         copies: the replicas, by slot.
         versions: the number of stored versions.
-        number: the slot of the holder's replica.
+        number: the slot of the replica that this node runs.
     """
     if not _is_between_steps(service, copies):
         return Step.NOTHING

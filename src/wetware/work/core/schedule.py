@@ -62,8 +62,8 @@ class QueueLimits(NamedTuple):
         tries: the maximum number of attempts for each task.
         at_once: the maximum number of concurrent tasks in the cluster; 0 for no limit.
         rate: the maximum number of starts per second; 0 for no limit.
-        spread_delay: the seconds that a node waits before it claims another task of the queue, for each task
-            that it would then be ahead of the other nodes.
+        spread_delay: a delay in seconds that balances the queue's tasks across nodes. Before a claim, a node
+            waits this long for each task that it would then run more than the other nodes.
     """
 
     tries: float = math.inf
@@ -73,11 +73,11 @@ class QueueLimits(NamedTuple):
 
 
 class QueueClaimUpdate(NamedTuple):
-    """The write of a queue's `QueueClaim` record that is part of a claim.
+    """An update of a queue's `QueueClaim` record, written in the same transaction that claims a task.
 
     Attributes:
         version: the expected version of that record.
-        until: the time until which the rate limit is used up after this claim.
+        until: the earliest time at which the rate limit allows another start after this claim.
     """
 
     version: int
@@ -88,11 +88,11 @@ class ClaimCandidate(NamedTuple):
     """A task that this node should claim.
 
     Attributes:
-        place: the task.
+        place: the key of the task's record.
         version: the expected version of its record.
-        holder: the lease that must have expired; 0 for none.
+        holder: the lease of the task's previous node, which must have expired; 0 if there is none.
         last: True if it has no attempts left, and has to be failed.
-        turn: the write of its queue's `QueueClaim` record; None if the queue has no limit.
+        turn: the update of its queue's `QueueClaim` record; None if the queue has no limit.
     """
 
     place: RecordKey
@@ -117,7 +117,7 @@ class _QueueClaimState(NamedTuple):
 
 
 class Schedule:
-    """One node's view of the cluster's tasks of one kind.
+    """Chooses the tasks that this node should claim, among the cluster's tasks of one kind.
 
     Attributes:
         me: this node's lease; 0 for none.
@@ -150,7 +150,7 @@ class Schedule:
         self._holders.add(number)
 
     def on_lease_expired(self, number: int) -> None:
-        """Note that a lease has expired, which frees the tasks of its node."""
+        """Record that a node's lease has expired, so that other nodes can claim its tasks."""
         self._holders.discard(number)
         for place in self._held.pop(number, ()):
             self._make_ready(place)
@@ -166,7 +166,7 @@ class Schedule:
             self._accounts[account] = None
 
     def has_queue_limits(self, queue: str) -> bool:
-        """Return whether tasks of a queue may start."""
+        """Return whether the queue's limits are known. Its tasks cannot start until they are."""
         return queue in self._bounds
 
     def on_queue_claim(self, queue: str, until: float, version: int) -> None:
@@ -175,7 +175,10 @@ class Schedule:
         self._pending_turn_writes.discard(queue)
 
     def set_created_version(self, place: RecordKey, version: int) -> None:
-        """Record the creation version of a task that has been modified since. Call this before `put`."""
+        """Record the store version at which a task was created, if the task was modified later.
+
+        Call this before `put`.
+        """
         self._created[place] = version
 
     def has(self, target: RecordKey) -> bool:
@@ -312,7 +315,7 @@ class Schedule:
         return None
 
     def _allows(self, queue: str, now: float, chosen: int) -> bool:
-        """Return whether a queue's limits allow another task, given that `chosen` tasks were just chosen."""
+        """Return whether a queue's limits allow one more task in addition to the `chosen` number of tasks."""
         if queue in self._paused_queues:
             return False
         bounds = self._bounds[queue]
@@ -335,7 +338,7 @@ class Schedule:
         return True
 
     def _load_imbalance(self, queue: str) -> int:
-        """Return how far one more claim would put this node ahead of the least loaded node, in tasks.
+        """Return how many more tasks this node would run than the least loaded node after one more claim.
 
         Returns 0 if this node runs no task of the queue yet.
         """
@@ -345,7 +348,7 @@ class Schedule:
         return min(max(mine + 1 - least, 1), MAX_SPREAD_DELAYS) if mine else 0
 
     def _queue_claim_update(self, queue: str, now: float, count: int) -> QueueClaimUpdate | None:
-        """Return the `QueueClaim` write for a claim of `count` tasks, or None if the queue has no limit."""
+        """Return the `QueueClaim` update needed to claim `count` tasks, or None if the queue has no limit."""
         bounds = self._bounds[queue]
         if not bounds.at_once and not bounds.rate:
             return None
@@ -365,7 +368,10 @@ class Schedule:
         return max(now, turn.until) + count / rate
 
     def undo_choice(self, choice: ClaimCandidate, *, changed: bool = False) -> None:
-        """Undo a choice whose claim failed. If `changed` is true, the task waits for its updated record."""
+        """Make a task available again after this node failed to claim it.
+
+        If `changed` is true, the task is not chosen again until its updated record has arrived.
+        """
         self._pending_turn_writes.discard(choice.place.queue)
         self._chosen_tasks.discard(choice.place)
         known = self._tasks.get(choice.place)
@@ -374,7 +380,7 @@ class Schedule:
 
     @property
     def has_ready(self) -> bool:
-        """Whether any task is due and has no holder."""
+        """Whether any task is due and has not been claimed by a node."""
         return bool(self._ready)
 
     @property

@@ -51,7 +51,7 @@ def standard_cron(line: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Timetable(Task):
-    """A schedule.
+    """A schedule that adds a job to a queue at a fixed interval or according to a cron expression.
 
     Attributes:
         every: the interval in seconds; 0 if `cron` is set.
@@ -104,7 +104,7 @@ class Timetable(Task):
             yield from (minute.timestamp() + second for second in seconds)
 
     def carry_over_from(self, before: Timetable) -> Timetable:
-        """Return this schedule, carrying over the next run time from `before` if the timing is unchanged."""
+        """Return this schedule, keeping the next run time of `before` if both have the same timing."""
         if (self.every, self.cron, self.zone) != (before.every, before.cron, before.zone):
             return self
         return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)

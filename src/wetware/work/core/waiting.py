@@ -83,6 +83,9 @@ class WaitingReason(Record):
 
 
 def waiting_key(target: RecordKey, node: str) -> str:
-    """Return the key of a node's record about a task. A digest keeps it short, even for a long task key."""
+    """Return the key under which a node stores its reason for not starting a task.
+
+    The key contains a hash, so it stays short even if the task's key is long.
+    """
     digest = blake2b(f"{target.kind}{target.key}".encode(errors="replace"), digest_size=8).hexdigest()
     return f"{target.queue}{WAITING_PREFIX}{node}/{digest}"

@@ -27,7 +27,7 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 class IndexFollower:
-    """Follows the work records of a cluster's key-value store."""
+    """Keeps a `WorkIndex` up to date by watching the work records in the key-value store."""
 
     def __init__(self, store: ClusterStore) -> None:
         self._store = store

@@ -139,7 +139,7 @@ class Table:
 
 
 class Group:
-    """The records under one name of one account: a queue, a service, or the account's functions."""
+    """The records of one queue, of one service, or of all durable functions of one account."""
 
     def __init__(self, account: str, name: str) -> None:
         self.account = account
@@ -178,7 +178,7 @@ class Group:
         return "", 0.0, ""
 
     def approvals(self) -> Iterator[Wait]:
-        """Yield the requests to people that have no answer yet."""
+        """Yield the unanswered requests that durable functions have addressed to people."""
         for name, waits in self.waits.items():
             yield from (
                 wait for wait in waits if (ANSWER_PREFIX, f"{name}/{wait.number}") not in self.records
@@ -186,7 +186,7 @@ class Group:
 
 
 class Counters:
-    """The events since this node started to follow the records. They survive a reload of the index."""
+    """Counts the events since this node started watching the records. An index reload keeps the counts."""
 
     def __init__(self) -> None:
         self.jobs = Counter(dict.fromkeys(OUTCOMES, 0))
@@ -375,7 +375,7 @@ def _function(group: Group, place: RecordKey, function: Function, version: int, 
 
 
 def _missed_runs(before: Timetable, after: Timetable) -> int:
-    """Return how many of the times that a schedule has just passed got no job."""
+    """Return how many scheduled run times were skipped between two versions of a schedule's record."""
     if (before.every, before.cron, before.zone) != (after.every, after.cron, after.zone):
         return 0
     if before.every:

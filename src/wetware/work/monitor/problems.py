@@ -163,7 +163,7 @@ def _function_problems(group: Group) -> Iterator[Problem]:
 
 
 def _warning(group: Group, wait: Wait) -> str:
-    """Return a node's warning that the addressee of a request cannot answer it, or ""."""
+    """Return a node's warning that the addressee of a request cannot answer, or "" if there is no warning."""
     # A function can ask several people, and each warning quotes one of them (`function_turn.py`).
     warnings = group.warnings.get(wait.place.key, ())
     return next((each for each in warnings if f"account {wait.to[:100]!r}" in each), "")

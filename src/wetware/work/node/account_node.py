@@ -18,7 +18,9 @@ __all__ = ["AccountNode"]
 
 
 class AccountNode:
-    """A `Spawner` that is also the `Sessions` of its interpreters.
+    """Spawns processes and resumes saved sessions on this node, on behalf of one account.
+
+    This class implements both `Spawner` and `Sessions`.
 
     Args:
         session: the account's session on this node.

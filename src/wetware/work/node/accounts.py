@@ -81,7 +81,7 @@ class WorkAccounts:
                         self.quota.record_change(place, item.value)
 
     def records(self, account: PeerId) -> StoreHandle:
-        """Return an account's handle for its records of work."""
+        """Return a key-value store handle for an account's job, service and function records."""
         return self._service.internal_handle(
             f"{WORK_PREFIX}{account}/", account, partial(self.quota.admit, str(account))
         )
@@ -110,7 +110,7 @@ class WorkAccounts:
         return await self._secrets.records(PeerId.parse(account)).get(name) is not None
 
     def may_serve(self, settings: Serve) -> bool:
-        """Return whether the node grants the address of a web application."""
+        """Return whether this node allows a web application to listen on the address in `settings`."""
         return bool(self._serve) and AddressGrants.parse(self._serve).permits(settings.place)
 
     def may_approve(self, account: str, person: str) -> bool:

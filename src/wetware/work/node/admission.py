@@ -54,7 +54,7 @@ def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
 
 
 class Admission:
-    """The accounts and arguments that this node accepts. All methods raise `RefusedError`.
+    """Decides whose work, and with which arguments, this node accepts. Refusals raise `RefusedError`.
 
     Args:
         accounts: the rights of accounts on this node.

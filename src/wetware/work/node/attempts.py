@@ -28,7 +28,10 @@ MAX_ERROR_LENGTH: Final = 500
 
 
 def read_stored_attempts(item: Item | None) -> AttemptHistory:
-    """Return the well-formed attempts in a record. An account can write anything into its records."""
+    """Return the well-formed attempts in a record.
+
+    Validation is needed because accounts can write records.
+    """
     try:
         runs = AttemptHistory() if item is None else AttemptHistory.read(item.value)
     except LocalError:

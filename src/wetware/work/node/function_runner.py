@@ -75,7 +75,7 @@ class FunctionRunner(TaskRunner[Function]):
         worker: see `TaskRunner`.
         session: returns the session of an account on this node.
         sessions: the node's saved sessions.
-        room: the maximum number of concurrent turns; by default two per CPU.
+        room: the maximum number of functions that execute at the same time; by default two per CPU.
 
     Attributes:
         session, sessions: as above.
@@ -145,7 +145,10 @@ class FunctionRunner(TaskRunner[Function]):
                 self._schedule(function)
 
     def answers(self, place: RecordKey, task: Function) -> tuple[set[str], set[str]]:
-        """Return two sets of wait numbers: the waits with an answer, and the waits with an early answer."""
+        """Return the numbers of a function's answered waits, as two sets: normal and early answers.
+
+        An early answer is one that arrived before the function started to wait for it.
+        """
         messages = self._messages.get(place, ())
 
         def keys_under(prefix: str) -> set[str]:
@@ -154,11 +157,11 @@ class FunctionRunner(TaskRunner[Function]):
         return keys_under(ANSWER_PREFIX), keys_under(f"{EARLY_ANSWER_PREFIX}{task.start_id}/")
 
     def is_cancelled(self, place: RecordKey, task: Function) -> bool:
-        """Return True if this start of the function was cancelled."""
+        """Return True if this instance of the durable function was cancelled."""
         return f"{CANCEL_PREFIX}{task.start_id}" in self._messages.get(place, ())
 
     def has_answer(self, place: RecordKey, task: Function) -> bool:
-        """Return True if one of the function's waits has an answer."""
+        """Return True if an answer that the function is waiting for has arrived."""
         answers, early = self.answers(place, task)
         return any(task.is_answered(number, answers, early) for number in task.asks)
 
@@ -202,7 +205,7 @@ class FunctionRunner(TaskRunner[Function]):
             self._schedule(place)
 
     def _schedule(self, place: RecordKey) -> None:
-        """Make a suspended function due if it has an answer or was cancelled."""
+        """Schedule a suspended function to run now if it has received an answer or was cancelled."""
         task, version = self._function_records[place]
         if self.is_cancelled(place, task):
             self.end_hold(place)  # ending it needs nothing that this node refuses

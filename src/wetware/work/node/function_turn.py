@@ -104,7 +104,7 @@ class Session(Interpreter):
         self._count = 0
 
     async def save_provisionally(self, sessions: SessionStore, account: str, previous: str) -> BlobCid:
-        """Save the session provisionally, until a stored record references it.
+        """Save the session, and retain it provisionally until a stored record references it.
 
         Raises the errors of `save`.
         """
@@ -117,7 +117,7 @@ class Session(Interpreter):
 
 
 class FunctionTurn:
-    """One turn of a function: from its saved state to the next one, or to its result.
+    """One execution step (turn) of a durable function, from resuming until it is suspended or returns.
 
     Args:
         runner: the node's runner of functions.
@@ -142,7 +142,10 @@ class FunctionTurn:
         self._cancel_deadline = math.inf  # finite once the cancellation was delivered
 
     async def run(self) -> None:
-        """Run the turn. Raises `WetwareError` if the function has failed and no result was written."""
+        """Run the function until it is suspended or ends.
+
+        Raises `WetwareError` if the function has failed and no result was written.
+        """
         await self._read()
         with task_span(self._place, self._runs) as traced:
             self._traced = traced
@@ -192,9 +195,9 @@ class FunctionTurn:
         return Session(spawner, NO_TIMEOUT_SECONDS, spec, self._state.cid or None)
 
     async def _probe_start(self) -> None:
-        """Check that a deferred function could start, without resuming it.
+        """Check that a postponed function could start on this node, without resuming it.
 
-        Resuming it here could run its code without a claim.
+        Resuming the function could run its code although this node has not claimed it.
         """
         node, spec = await self._prepare()
         if self._state.cid:
@@ -202,7 +205,7 @@ class FunctionTurn:
         await probe_capacity(node, spec)
 
     def _with_warnings(self, report: Report) -> Report:
-        """Add a warning for each person who would never be shown the function's question."""
+        """Add a warning to the report for each addressee who is not allowed to answer the function."""
         admission, account = self._worker.admission, self._place.account
         if admission is None:
             return report
@@ -289,7 +292,10 @@ class FunctionTurn:
         return await self._run(python, source, {"__arguments": list(given.arguments)})
 
     async def _resume(self, python: Session, task: Function | None) -> Result:
-        """Resume the function with the answers to the waits of `task`, or of the saved state if None."""
+        """Resume the function, and deliver the answers that it was waiting for.
+
+        The waits are taken from `task`, or from the saved state if `task` is None.
+        """
         if self._cancel_deadline == math.inf and self._is_cancelled():
             self._cancel_deadline = asyncio.get_running_loop().time() + CANCEL_GRACE_SECONDS
             return await self._run(python, CANCEL_SNIPPET, {"__answers": {}})
@@ -349,9 +355,10 @@ class FunctionTurn:
 
     # --- outcomes
     async def _suspend(self, python: Session, report: Report) -> bool:
-        """Save the function, retrying as long as that fails. Return False if it has to continue instead.
+        """Save the function's state, retrying on failure. Return False if it must keep running instead.
 
-        The process stays meanwhile. Ending it would repeat the turn, with all of its side effects.
+        The process is kept alive during the retries. Otherwise everything since the last saved state would
+        run again, including its side effects.
         """
         for attempt in itertools.count():
             try:
@@ -426,7 +433,7 @@ class FunctionTurn:
         return await self._commit(task, [])
 
     async def _commit(self, task: Function, stale_answers: list[str]) -> bool:
-        """Write the function's record during a turn. Return whether this node still holds the claim."""
+        """Write the record of a running function. Return whether this node still holds the claim on it."""
         key = str(self._place)
         write = self._worker.write_when_possible if stale_answers else self._worker.write
         try:
@@ -441,7 +448,7 @@ class FunctionTurn:
         return True
 
     async def _handle_start_error(self, error: Exception) -> None:
-        """Leave the turn to other nodes, and store why this one cannot start it."""
+        """Release the function for other nodes to run, and store why this node cannot start it."""
         if self._is_cancelled():
             await self.end(Killed())
             return
@@ -455,7 +462,10 @@ class FunctionTurn:
         await self._worker.write_when_possible({str(self._place): self._version}, put)
 
     async def give_up(self, holder: int) -> None:
-        """Fail the function because the node of every attempt was lost. `holder` is the last node's lease."""
+        """Fail the function, because every attempt to run it ended with the loss of its node.
+
+        `holder` is the lease of the last node that ran the function.
+        """
         await self._read()
         await self.end(NodeLost(last_node(self._runs) or f"that held lease {holder}"), free=holder)
 

@@ -106,7 +106,7 @@ class JobRunner(TaskRunner[Job]):
 
     @property
     def free_slots(self) -> int:
-        """The number of jobs that can start now. A job whose result is being written takes no slot."""
+        """The number of jobs that can start now. Jobs that are only writing their result are not counted."""
         return super().free_slots + len(self._writing_results)
 
     @property
@@ -177,7 +177,8 @@ class JobRunner(TaskRunner[Job]):
     def _queue_program(self, queue: str) -> QueueConfig | None:
         """Return the program of a queue.
 
-        `QUEUE_CONFIG_KEY` wins, since the oldest clients write it without deleting `PROGRAM_KEY`.
+        If both records exist, `QUEUE_CONFIG_KEY` takes precedence, because the oldest clients write that
+        record without deleting `PROGRAM_KEY`.
         """
         uses = self._queue_programs.get(queue, {})
         return uses.get(QUEUE_CONFIG_KEY) or uses.get(PROGRAM_KEY)
@@ -326,7 +327,7 @@ class JobRunner(TaskRunner[Job]):
     async def _release_unstarted(
         self, place: RecordKey, version: int, task: Job, runs: AttemptHistory
     ) -> None:
-        """Release a job that has not started. The claim does not count as an attempt."""
+        """Give up the claim on a job that has not started. The claim does not count as an attempt."""
         await self._write(
             place, version, replace(task, begun=task.begun - 1, holder=0), drop_last_attempt(runs)
         )

@@ -36,7 +36,7 @@ _EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_s
 
 
 class Accounts(Protocol):
-    """The rights of accounts on a node: see `work/node/accounts.py`."""
+    """The interface to the rights of accounts on a node. `work/node/accounts.py` implements it."""
 
     quota: WorkQuota
     drain: Callable[[float], Awaitable[None]] | None
@@ -58,7 +58,7 @@ class Accounts(Protocol):
         """Return whether an account has a secret of this name."""
 
     def may_serve(self, settings: Serve) -> bool:
-        """Return whether the node grants the address of a web application."""
+        """Return whether this node allows a web application to listen on the address in `settings`."""
 
     def may_approve(self, account: str, person: str) -> bool:
         """Return whether `person` is an account that may answer questions from the functions of `account`."""
@@ -84,9 +84,10 @@ async def resolve_spec(
     spec: Mapping[str, Any],
     number: Callable[[str, str, bytes, int], str] = lambda *_: "",
 ) -> dict[str, Any]:
-    """Return the spawn arguments on this node. Raises `WetwareError` if the account lacks a resource.
+    """Resolve the names in stored arguments, and return the spawn arguments for this node.
 
-    `number` returns the idempotency key of a call, from the object's name and the arguments of `NamedObject`.
+    `number` is a function that returns a call's idempotency key, given the object's name and the call details
+    that `NamedObject` passes. Raises `WetwareError` if the account lacks a named resource.
     """
     found = {**spec}
     timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)

@@ -303,7 +303,10 @@ class ReplicaRunner(TaskRunner[Replica]):
         ready: asyncio.Future[str],
         cut_off: asyncio.Future[Any],
     ) -> str:
-        """Supervise a replica until it stops on this node. Return why it failed; empty if it did not."""
+        """Supervise a replica until it stops on this node.
+
+        Return the failure reason, or "" if it did not fail.
+        """
         while True:
             changed = self._changed
             if end.done():
@@ -326,7 +329,10 @@ class ReplicaRunner(TaskRunner[Replica]):
     async def _reconcile(
         self, place: RecordKey, run: int, process: RemoteProcess, ready: asyncio.Future[str]
     ) -> bool:
-        """Apply the records to a running replica. Return True if it has to stop on this node."""
+        """Compare a running replica with the service's desired state.
+
+        Return True if the replica must stop.
+        """
         known = self._services[place.queue]
         copy, version = known.copies.get(place.number, (None, 0))
         if copy is None or known.service is None:
@@ -354,9 +360,10 @@ class ReplicaRunner(TaskRunner[Replica]):
         return False
 
     async def _hand_over(self, place: RecordKey, run: int, wanted: int) -> None:
-        """Release a stopped replica's record so that its successor can start.
+        """Release the record of a stopped replica, so that its replacement can start.
 
-        The record is moved to the replica's first slot, because older nodes know only that slot.
+        Each replica has two record slots. The record is moved to the first, because older nodes read only
+        that slot.
         """
         key = str(place._replace(key=str(replica_of(place.number))))
         while (found := await self.worker.read(str(place))) is not None:
@@ -382,7 +389,7 @@ class ReplicaRunner(TaskRunner[Replica]):
             await self.worker.write({found.key: found.version}, {found.key: settled}, old)
 
     async def _rewrite(self, place: RecordKey, run: int, change: Callable[[Replica], Replica]) -> None:
-        """Change the record of a replica, if it still belongs to this run."""
+        """Apply `change` to a replica's record, unless another run has taken over the replica."""
         while (found := await self.worker.read(str(place))) is not None:
             copy = Replica.read(found.value)
             if (copy.fence or found.version) != run or copy.holder != self.worker.mine:

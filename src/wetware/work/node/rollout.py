@@ -73,7 +73,7 @@ class KnownService:
 
 
 class Rollout:
-    """Follows the update of one service.
+    """Carries out this node's part in the rolling update of one service.
 
     Args:
         worker: reads and writes the records.
@@ -88,7 +88,7 @@ class Rollout:
         self._unplaced_since: dict[tuple[int, int], float] = {}
 
     async def run(self, current: Callable[[], tuple[KnownService | None, asyncio.Event]]) -> None:
-        """Work until the update is over.
+        """Take part in the rolling update until it has finished or was rolled back.
 
         Args:
             current: returns the records, or None while they are being loaded, and the event of their next
@@ -142,7 +142,7 @@ class Rollout:
                 await self._worker.write(expect, {key: rolled_back(service, why).content()})
 
     async def _unassigned_slot(self, service: Service, replicas: dict[int, Replica]) -> int | None:
-        """Return the slot of an updated replica that no live node holds."""
+        """Return the record slot of an updated replica that is not assigned to a live node."""
         for slot, copy in replicas.items():
             waits = copy.version == service.version and not copy.ready
             if waits and (

@@ -166,7 +166,10 @@ class SecretStore:
         return Blobs(self._blobs.handle(None, BlobRights(Viewer(account, shared=True))))
 
     async def _encrypt(self, account: str, name: str, content: bytes) -> Envelope:
-        """Store a value as a blob under a new key. Return its sealed record."""
+        """Encrypt a value with a new key and store it as a blob.
+
+        Return the `Envelope` with the wrapped key.
+        """
         key, purpose = os.urandom(KEY_BYTES), _encryption_context(f"{account}/{name}")
         encrypted = KeyRing([ClusterKey(key)]).seal(purpose, content, os.urandom(NONCE_BYTES))
         blob = await self._blobs_of(account).put(encrypted, pin=False)
@@ -234,7 +237,7 @@ class SecretStore:
             await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def _seal_all(self) -> None:
-        """Re-encrypt all secrets that the current key has not sealed. Raises if a retry is needed."""
+        """Re-encrypt all secrets that do not use the current cluster key. Raises if a retry is needed."""
         records, failure = Store(self._service.internal_handle(RECORD_PREFIX)), None
         async for item in records.items():
             try:
@@ -277,9 +280,9 @@ class SecretStore:
 
 
 def _encryption_context(place: str) -> str:
-    """Return the context of a secret's encryption.
+    """Return the encryption context, which binds an encrypted secret to its account and name.
 
-    A record copied to another account or name fails to decrypt.
+    A record that is copied to another account or name therefore fails to decrypt.
     """
     return f"secret {place}"
 

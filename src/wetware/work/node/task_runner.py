@@ -50,7 +50,7 @@ MAX_CONCURRENT_PROBES: Final = 4
 
 @dataclass(slots=True)
 class _Hold:
-    """A task or queue that this node does not start for now, with its backoff and its probe."""
+    """A task or queue that this node has postponed, with its retry backoff and its readiness check."""
 
     since: float
     until: float = 0.0
@@ -63,7 +63,7 @@ class _Hold:
 
 
 class Claim(NamedTuple):
-    """The records that are written when a node claims a task, and the keys that are deleted."""
+    """The store writes and deletes that a node commits to claim a task."""
 
     put: dict[str, bytes]
     delete: list[str]
@@ -82,7 +82,7 @@ class TaskRunner(ABC, Generic[T]):
         record: the class of the tasks' records.
         schedule: the scheduler that chooses among the tasks.
         claiming: the tasks that are being claimed.
-        running: the running tasks, by place and fencing token.
+        running: the running tasks, by record key and fencing token.
         wakeup: set when there may be a task to start.
     """
 
@@ -107,10 +107,11 @@ class TaskRunner(ABC, Generic[T]):
         return self._slots - len(self.running) - len(self.claiming)
 
     def spare_slots(self) -> Callable[[str], int]:
-        """Return a function that tells how many extra tasks an account may start when all slots are in use.
+        """Return a function that gives the number of extra tasks an account may start on a full node.
 
-        Sleeping tasks of one account would otherwise block all other accounts. An account always gets an
-        equal share of the slots. While the node has idle CPU, each account may use the full number of slots.
+        Without extra tasks, one account's sleeping tasks could block all other accounts. Each account can
+        always use an equal share of the concurrency limit. While the node has idle CPU, each account can use
+        the whole limit.
         """
         active = Counter(place.account for place in (*(place for place, _ in self.running), *self.claiming))
 
@@ -125,7 +126,7 @@ class TaskRunner(ABC, Generic[T]):
 
     @property
     def finishing(self) -> list[asyncio.Task[None]]:
-        """The runs that a graceful shutdown waits for."""
+        """The running tasks that a graceful shutdown waits for."""
         return []
 
     # --- held work
@@ -138,7 +139,7 @@ class TaskRunner(ABC, Generic[T]):
         """Raise `WetwareError` if this node should not claim a task now."""
 
     def admits(self, target: RecordKey) -> bool:
-        """Return whether this node accepts the queue of `target`. If it does not, put the queue on hold."""
+        """Return whether this node accepts the queue of `target`. If not, postpone the queue on this node."""
         target = target._replace(kind=self.kind, key="")
         try:
             self.check_queue(target.queue)
@@ -151,12 +152,10 @@ class TaskRunner(ABC, Generic[T]):
         return True
 
     def hold(self, target: RecordKey, error: Exception, probe: Probe | None = None) -> None:
-        """Put a task on hold on this node, and store the reason.
+        """Postpone a task on this node, and store the reason. Other nodes may still run the task.
 
-        If `target` has no key, hold its whole queue.
-
-        Other nodes may still run the task. `probe` must raise an error while the obstacle persists, and must
-        neither run the task nor write to the store.
+        If `target` has no key, the whole queue is postponed. `probe` checks whether the task could start: it
+        must raise an error while the problem persists, and must neither run the task nor write to the store.
         """
         now = time.time()
         hold = self._holds.setdefault(target, _Hold(now))
@@ -174,7 +173,7 @@ class TaskRunner(ABC, Generic[T]):
         self.schedule.pause(target)
 
     def end_hold(self, target: RecordKey) -> None:
-        """Forget that a task or a queue was held."""
+        """Stop postponing a task or a queue."""
         if (hold := self._holds.pop(target, None)) is not None:
             if hold.probing is not None:
                 hold.probing.cancel()
@@ -190,13 +189,13 @@ class TaskRunner(ABC, Generic[T]):
             self.end_hold(queue)
 
     def has_queue(self, target: RecordKey) -> bool:
-        """Return whether the queue of a place still exists."""
+        """Return whether the queue that `target` belongs to still exists."""
         return self.schedule.has(target)
 
     def review_holds(self, *, freed: bool = False) -> None:
-        """Retry held work whose backoff has elapsed.
+        """Retry the postponed tasks and queues whose backoff has elapsed.
 
-        With `freed`, also retry work that waits for capacity.
+        If `freed` is true, also retry those that are waiting for capacity.
         """
         now = time.time()
         for target, hold in list(self._holds.items()):
@@ -220,9 +219,9 @@ class TaskRunner(ABC, Generic[T]):
         self.wakeup.set()
 
     async def _probe(self, target: RecordKey, hold: _Hold, probe: Probe) -> None:
-        """Resume held work if its probe succeeds.
+        """Resume a postponed task or queue if `probe` shows that it can start now.
 
-        Unlike a trial claim, a probe writes nothing to the store.
+        Probing is used instead of trying to claim the task, because it writes nothing to the store.
         """
         try:
             async with self._probe_slots:
@@ -262,10 +261,13 @@ class TaskRunner(ABC, Generic[T]):
         return cast("T", self.record.read(content))
 
     def on_record(self, place: RecordKey, value: bytes | None, version: int) -> None:
-        """Handle a changed record of a kind in `follows`; None if it was deleted. Raises `LocalError`."""
+        """Handle a change of a record whose kind is listed in `follows`.
+
+        `value` is None if the record was deleted. Raises `LocalError` if the record is invalid.
+        """
 
     def on_task(self, place: RecordKey, task: T | None, version: int) -> None:
-        """Handle a changed task; None if it has finished or was removed."""
+        """Handle a change of a task's record. `task` is None if the task has finished or was removed."""
         self.claiming.discard(place)
         if task is None:
             self.schedule.remove(place)
@@ -278,7 +280,7 @@ class TaskRunner(ABC, Generic[T]):
 
     # --- running
     async def prepare_claim(self, place: RecordKey, task: T) -> Claim:
-        """Return the writes for a claim. Subclasses override this method if they need to read the store."""
+        """Return the store writes that claim a task. Subclasses override this if they must read the store."""
         return Claim(*self.claim(place, task))
 
     def claim(self, place: RecordKey, task: T) -> tuple[dict[str, bytes], list[str]]:
@@ -308,7 +310,7 @@ class TaskRunner(ABC, Generic[T]):
         """Run a task that this node has claimed, and store its outcome.
 
         Args:
-            place: the task.
+            place: the key of the task's record.
             task: its record, as this node wrote it.
             version: the version of that record.
         """

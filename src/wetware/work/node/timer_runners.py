@@ -37,7 +37,7 @@ class _TimerRunner(TaskRunner[T]):
         super().on_task(place, task, version)
 
     async def run_task(self, place: RecordKey, task: T, version: int) -> None:
-        """Do nothing: no node ever holds such a task."""
+        """Do nothing, because timer tasks are never assigned to a node."""
 
     async def give_up(self, choice: ClaimCandidate, task: T) -> None:
         """Do nothing: a timer has no limit on its attempts."""

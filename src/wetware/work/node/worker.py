@@ -62,14 +62,14 @@ _log = logging.getLogger("wetware.jobs")
 
 
 class _LeaseLostError(Exception):
-    """This node's lease has expired, so other nodes may have its tasks."""
+    """This node's lease has expired, so other nodes may have taken over its tasks."""
 
 
 class Worker:
     """Claims and runs the cluster's tasks on one node.
 
     Args:
-        store: the records of work.
+        store: the job, service and function records in the key-value store.
         name: this node's peer id.
         kinds: creates the runner for each kind of task.
         quota: counts the records of accounts; by default, no account has a quota.
@@ -78,7 +78,8 @@ class Worker:
     Attributes:
         name, quota, admission: as above.
         mine: the number of this node's lease; 0 until it has one.
-        cut_off: set while this node cannot reach the store, so that other nodes may have its tasks.
+        cut_off: set while this node cannot reach the store, so that other nodes may have taken over its
+            tasks.
     """
 
     def __init__(
@@ -148,7 +149,7 @@ class Worker:
         self._waiting_records_changed.set()
 
     async def _write_waiting_records(self) -> None:
-        """Store the waiting reasons under this node's lease, so that they expire with the node."""
+        """Store why this node is not starting tasks. The records use its lease, so they expire with it."""
         self._unwritten_keys = set(self._waiting_records)
         while True:
             self._waiting_records_changed.clear()
@@ -169,7 +170,7 @@ class Worker:
             await self._waiting_records_changed.wait()
 
     async def _follow_and_work(self) -> None:
-        """Work until the lease is lost."""
+        """Watch the store, and claim and run tasks, until this node loses its lease."""
         self.mine = 0
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -191,7 +192,7 @@ class Worker:
                 self.mine, self._lease = lease.number, lease
 
     async def _monitor_lease(self) -> None:
-        """Check periodically that this node still has its lease, and maintain `cut_off`."""
+        """Check periodically that this node still has its lease, and set or clear `cut_off` accordingly."""
         loop = asyncio.get_running_loop()
         reached = loop.time()
         while True:
@@ -266,7 +267,7 @@ class Worker:
 
     # --- claiming
     async def _work(self, runner: TaskRunner[Any]) -> None:
-        """Claim tasks of one kind whenever there are free slots."""
+        """Claim tasks of one kind whenever the runner is below its concurrency limit."""
         while True:
             runner.wakeup.clear()
             self._paused = self._paused or not self._clock.is_plausible()
@@ -386,7 +387,10 @@ class Worker:
         return await self._store.get_all([str(choice.place) for choice in choices])
 
     async def read(self, key: str) -> Item | None:
-        """Read a record, retrying until the store responds. Losing the lease cancels the caller."""
+        """Read a record, retrying until the store responds.
+
+        The calling task is cancelled if this node loses its lease.
+        """
         while True:
             try:
                 return await self._store.get(key)
@@ -402,10 +406,8 @@ class Worker:
     ) -> Committed:
         """Write the outcome of a task, retrying until the store responds.
 
-        Losing the lease cancels the caller.
-
-        If a response is lost, the retry finds changed versions, so a successful write may be reported as
-        failed.
+        The calling task is cancelled if this node loses its lease. A successful write may be reported as
+        failed: if its response is lost, the retry fails the version check.
         """
         while True:
             try:

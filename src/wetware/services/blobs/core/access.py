@@ -22,12 +22,13 @@ __all__ = ["LEGACY_HOLD", "NODE_VIEWER", "Access", "Hold", "Viewer"]
 
 
 class Hold(NamedTuple):
-    """One account's claim on a blob.
+    """A record that an account uses a blob, which grants access and usually prevents eviction.
 
     Attributes:
         owner: the account; empty for the node itself.
-        kind: "pin" was requested by the account; "named" exists while a value of the key-value store names
-            the blob; "session" is a saved session; "cached" does not protect the blob from eviction.
+        kind: why the blob is kept. "pin" means that the account pinned it, and "named" that a value in the
+            key-value store refers to it. "session" marks a saved session. "cached" does not protect the blob
+            from eviction.
         private: whether the hold hides the blob from other accounts.
         name: the name of a pin in listings.
     """
@@ -55,7 +56,7 @@ class Access(NamedTuple):
 
     @classmethod
     def of(cls, holds: Sequence[Hold], *, session: bool) -> Access:
-        """Derive the access to a blob from its holds."""
+        """Work out which accounts can read a blob, from the accounts' `Hold` records for it."""
         if session:
             owners = frozenset(hold.owner for hold in holds if hold.kind in ("session", "named"))
             return cls(owners, private=True, session=True)

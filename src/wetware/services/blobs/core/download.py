@@ -41,7 +41,7 @@ _MISSING, _REQUESTED, _PRESENT = 0, 2, 1
 
 @dataclass(frozen=True, slots=True, eq=False)
 class PieceRequest:
-    """A request to a holder for consecutive pieces, sent at time `at`."""
+    """A request to a peer for consecutive pieces of a blob, sent at time `at`."""
 
     holder: Hashable
     first: int
@@ -88,9 +88,9 @@ class Download:
 
     # --- holders ---
     def offer(self, holder: Hashable, pieces: bytes | None) -> None:
-        """Add a holder, or update the bitmap of the pieces that it has. None means that it has all pieces.
+        """Add a peer to download from, or update the bitmap of the pieces that the peer has.
 
-        A holder that was dropped stays dropped.
+        If `pieces` is None, the peer has all pieces. A peer that was dropped is not added again.
         """
         known = self._holders.get(holder)
         if known is None:
@@ -99,14 +99,14 @@ class Download:
             known.pieces = pieces
 
     def partial_holders(self) -> list[Hashable]:
-        """Return the holders that have only part of the blob, and may have gained pieces since."""
+        """Return the peers that had only part of the blob, and may have gained more pieces since."""
         return [
             name for name, holder in self._holders.items() if holder.pieces is not None and not holder.why
         ]
 
     @property
     def is_stalled(self) -> bool:
-        """Whether pieces are missing, and no holder can currently supply them."""
+        """Whether pieces are missing, and no peer can currently supply them."""
         return (
             bool(self.left)
             and not self._requests
@@ -114,15 +114,15 @@ class Download:
         )
 
     def drop_reasons(self) -> dict[Hashable, str]:
-        """Return the dropped holders, each with the reason."""
+        """Return the peers that were dropped from the download, each with the reason."""
         return {name: holder.why for name, holder in self._holders.items() if holder.why}
 
     # --- requests ---
     def next(self, name: Hashable, now: float, *, look: bool = False) -> PieceRequest | None:
-        """Return the next request for a holder, or None if there is none for now.
+        """Return the next request to send to a peer, or None if there is none for now.
 
         Args:
-            name: the holder.
+            name: the peer.
             now: the time in seconds, from any monotonic clock.
             look: whether to only peek, without recording the request as sent.
         """
@@ -150,7 +150,7 @@ class Download:
         return ask
 
     def _next_missing_piece(self, holder: _Holder) -> int:
-        """Return the next missing piece that a holder has, or -1."""
+        """Return the index of the next missing piece that a peer has, or -1."""
         if holder.pieces is None:
             at = self._states.find(_MISSING, self._start)
             return at if at >= 0 else self._states.find(_MISSING, 0, self._start)
@@ -161,7 +161,7 @@ class Download:
         return _lowest_bit(behind or both)
 
     def _hedge(self, name: Hashable, holder: _Holder, now: float) -> PieceRequest | None:
-        """Return a duplicate of a request that another holder has been slow to answer (invariant 1)."""
+        """Return a hedged request: a duplicate of a request that another peer has been slow to answer."""
         for slow in self._requests:
             if now - slow.at < HEDGE_DELAY_SECONDS:
                 return None  # the remaining requests are newer
@@ -175,7 +175,10 @@ class Download:
 
     # --- responses ---
     def is_needed(self, ask: PieceRequest) -> bool:
-        """Return whether any piece of a request is still missing, or all have arrived from another holder."""
+        """Return whether any of the requested pieces is still missing.
+
+        Another peer may have sent them all.
+        """
         return self._states.find(_REQUESTED, ask.first, ask.first + ask.count) >= 0
 
     def on_received(self, ask: PieceRequest) -> None:
@@ -197,7 +200,7 @@ class Download:
             holder.why = why
 
     def on_corrupt_data(self, ask: PieceRequest, why: str) -> None:
-        """Record that a holder sent corrupt data, and drop the holder."""
+        """Record that a peer sent corrupt data, and drop that peer from the download."""
         self._requeue(ask)
         self._holders[ask.holder].why = why
 

@@ -52,7 +52,7 @@ class UnknownEntryError(RemoteError):
 
 
 class LostEntryError(BrokenError):
-    """The provider of an entry is gone."""
+    """The program or node that provided an entry's capability is gone."""
 
 
 class Change(NamedTuple):
@@ -139,9 +139,10 @@ class Table(Generic[C]):
         return found, False
 
     def changes(self, prefix: str, since: int) -> tuple[list[Change], int] | None:
-        """Return the changes after revision `since`, and the revision that they reach.
+        """Return the changes after revision `since`, and the revision up to which they are complete.
 
-        Returns None if deletions from that time were discarded. The caller must then list everything again.
+        Return None if the records of deletions after `since` have been discarded. The caller must then list
+        all entries again.
         """
         if not self._compacted_revision <= since <= self.revision:
             return None

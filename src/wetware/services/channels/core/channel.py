@@ -58,7 +58,7 @@ class Case(Generic[V]):
         value: the value to send; None for a receive.
         size: the size of the value in bytes.
         operation: the operation, once it has started.
-        item: the value's slot in the channel.
+        item: the channel's entry for the value.
     """
 
     __slots__ = ("channel", "item", "operation", "size", "value")
@@ -93,7 +93,7 @@ class Operation:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether the operation is still waiting, that is, neither completed nor reserved."""
+        """Whether the operation has not completed, and no receiver has provisionally taken its value."""
         return not self.done and not self.reserved
 
 
@@ -126,8 +126,8 @@ class Outcome(NamedTuple):
     Attributes:
         operation: the operation.
         case: the case that took effect.
-        how: `sent`, `received` (the value is in `item`), `closed`, or `abandoned` if the other end has no
-            holder left.
+        how: `sent`, `received` (the value is in `item`), `closed`, or `abandoned` if no handle to the other
+            end is left.
     """
 
     operation: Operation
@@ -172,12 +172,12 @@ class Channel(Generic[V]):
         return _settle(self)
 
     def on_senders_gone(self) -> list[Outcome]:
-        """End the channel, because no handle is left that could send or close."""
+        """End the channel, because all handles that could send to it or close it are gone."""
         self._end = self._end or "abandoned"
         return _settle(self)
 
     def on_receivers_gone(self) -> list[Outcome]:
-        """End the channel, because no handle is left that could receive."""
+        """End the channel, because all handles that could receive from it are gone."""
         self._end = self._end or "abandoned"
         self._no_receivers = True
         for item in [item for item in self._items.values() if item.sender is None and not item.taken]:
@@ -186,7 +186,10 @@ class Channel(Generic[V]):
 
     # --- operations ---
     def enter(self, case: Case[V]) -> None:
-        """Add a case to the waiters. Raises `LimitError` if the quota is full."""
+        """Add a pending send or receive to the channel's wait queue.
+
+        Raises `LimitError` if the quota is full.
+        """
         self._quota.acquire(BLOCKED_CALLS_QUOTA)
         if case.value is None:
             self._receivers[case] = None
@@ -200,9 +203,10 @@ class Channel(Generic[V]):
         self._items[item.number] = self._blocked[item.number] = item
 
     def leave(self, case: Case[V]) -> None:
-        """Withdraw a case.
+        """Remove a pending send or receive from the channel's wait queue.
 
-        If its value was provisionally taken, the value stays until it is accepted or returned.
+        A value that a receiver has provisionally taken stays in the channel until the receiver accepts or
+        returns it.
         """
         if case in self._receivers:
             del self._receivers[case]
@@ -218,7 +222,7 @@ class Channel(Generic[V]):
                 self._quota.add(BLOCKED_CALLS_QUOTA, -1)
 
     def settle(self, done: _StepOutcomes) -> None:
-        """Perform every case that can proceed now."""
+        """Perform every pending send and receive that can proceed now."""
         if self._end is not None:
             for item in list(self._blocked.values()):
                 if _is_available(item) and item.sender is not None:
@@ -308,7 +312,7 @@ class Channel(Generic[V]):
 
 
 class _StepOutcomes:
-    """The outcomes of one step, and the channels in which they may unblock further cases."""
+    """The operations completed in one step, and the channels on which further operations may now proceed."""
 
     __slots__ = ("channels", "outcomes")
 
@@ -317,7 +321,7 @@ class _StepOutcomes:
         self.channels: list[Channel[Any]] = list(channels)
 
     def add(self, case: Case[Any], how: OutcomeKind, item: Item[Any] | None = None) -> None:
-        """Complete an operation with this case."""
+        """Complete the operation that `case` belongs to, with `case` as the one that took effect."""
         operation = case.operation
         operation.done, operation.reserved = True, False
         for each in operation.cases:
@@ -363,9 +367,9 @@ def start(operation: Operation) -> list[Outcome]:
 
 
 def withdraw(operation: Operation) -> list[Outcome]:
-    """Withdraw an operation.
+    """Cancel a pending send, receive or select.
 
-    If a receiver has provisionally taken its value, the receiver may still accept it.
+    If a receiver has provisionally taken the value being sent, the receiver may still accept that value.
     """
     if operation.done:
         return []

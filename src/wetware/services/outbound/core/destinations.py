@@ -36,7 +36,7 @@ _ENTRY: Final = re.compile(r"(\[[^\]]*\]|[^:=\[\]]*)(?::([^:=]*))?")
 
 
 class NotPermittedError(LocalError):
-    """The grant does not permit this host, port or method. Only the grantor can change that."""
+    """The capability does not permit this host, port or method. Only its creator can allow more."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -49,7 +49,7 @@ class Mailbox:
     Args:
         capacity: the maximum number of queued messages.
         quota: counts the bytes ("waiting bytes") of all the account's mailboxes.
-        wake: called when an empty mailbox gets a message or a gap.
+        wake: called when an empty mailbox gets a message, or learns that messages were lost.
         most: the maximum number of queued bytes.
 
     Attributes:
@@ -75,7 +75,7 @@ class Mailbox:
 
     @property
     def is_empty(self) -> bool:
-        """Whether the mailbox has neither messages nor a gap for its reader."""
+        """Whether the queue has no messages to deliver and no lost messages to report."""
         return not self._waiting and not self._gap
 
     def put(self, message: Message) -> None:
@@ -138,7 +138,9 @@ class Mailbox:
             self._gap += gap
 
     def take(self, count: int, most: int = MAILBOX_BYTES) -> tuple[int, list[Message]]:
-        """Take messages up to the next gap. Return the number of messages lost before them, and the messages.
+        """Take consecutive messages, stopping at the next point where messages were lost.
+
+        Return the number of messages that were lost just before the batch, and the batch.
 
         Args:
             count: the maximum number of messages.

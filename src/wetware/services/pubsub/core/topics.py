@@ -115,7 +115,7 @@ class TopicRef:
         self.topic = topic
 
     def release(self) -> None:
-        """Release the hold. Idempotent."""
+        """Release this reference to the topic. Idempotent."""
         topics, self._topics = self._topics, None
         if topics is not None:
             self._quota.add(self._kind, -1)
@@ -153,12 +153,12 @@ class Topics:
 
     # --- local use ---
     def join(self, name: str, quota: Quota, kind: str = "topics") -> TopicRef:
-        """Join a topic, creating it if necessary, and return a hold on it.
+        """Join a topic, creating it if necessary, and return a reference that keeps the topic alive.
 
         Args:
             name: the name of the topic.
-            quota: the holder's quota.
-            kind: which limit of the quota the hold counts toward: "topics" or "subscriptions".
+            quota: the caller's quota.
+            kind: which limit of the quota the reference counts toward: "topics" or "subscriptions".
 
         Raises:
             LocalError: the name is invalid.
@@ -187,7 +187,7 @@ class Topics:
             del self._topics[topic.name]
 
     def subscribe(self, topic: Topic, mailbox: Mailbox) -> None:
-        """Deliver future messages to a mailbox. The caller must hold the topic."""
+        """Deliver future messages to a subscriber's queue. The caller must hold a reference to the topic."""
         topic.mailboxes[mailbox] = None
         if topic.name not in self.wanted:
             self.wanted[topic.name] = topic
