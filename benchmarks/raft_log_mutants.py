@@ -29,7 +29,7 @@ FAULTS = Path(__file__).with_name("raft_log_faults.txt")
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", 1)[0])
-    parser.add_argument("--random", type=int, default=50, help="how many faults by chance")
+    parser.add_argument("--random", type=int, default=50, help="the number of random faults")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seconds", type=int, default=60, help="a run that takes longer counts as found")
     parser.add_argument("--json", type=Path)
@@ -48,8 +48,8 @@ def main():
         (folder / "src/wetware/__init__.py").write_text("")
         (folder / "tests/conftest.py").write_text(raft_mutants.CONFTEST)
         if raft_mutants.run_suites(folder, SUITES, 600) != "survived":
-            sys.exit("the suites fail on the unchanged source; mend that first")
-        faults = [*by_hand(folder), *by_chance(folder, options)]
+            sys.exit("the suites fail on the unchanged source; fix that first")
+        faults = [*listed_faults(folder), *random_faults(folder, options)]
         outcomes, survivors = run_mutants(folder, faults, options.seconds)
     total = sum(outcomes.values())
     for one in survivors:
@@ -61,7 +61,7 @@ def main():
         options.json.write_text(json.dumps(result, indent=2) + "\n")
 
 
-def by_hand(folder):
+def listed_faults(folder):
     for block in FAULTS.read_text().split("\n== ")[1:]:
         head, _, body = block.partition("\n")
         file = head.partition(":")[0]
@@ -71,12 +71,12 @@ def by_hand(folder):
             old = "".join(line[1:] + "\n" for line in lines if line[0] in "- ")
             new = "".join(line[1:] + "\n" for line in lines if line[0] in "+ ")
             if source.count("\n" + old) != 1:
-                sys.exit(f"{head!r} has no place of its own in the source any more: adapt its lines\n{old}")
+                sys.exit(f"{head!r} does not match exactly one place in the source: update its lines\n{old}")
             source = source.replace("\n" + old, "\n" + new)
         yield head, file, source
 
 
-def by_chance(folder, options):
+def random_faults(folder, options):
     sites = raft_mutants.all_sites(folder)
     for relative, kind, number, line in random.Random(options.seed).sample(sites, options.random):
         source = (folder / LOG / relative).read_text()

@@ -27,7 +27,7 @@ async def test_blob_round_trips_between_nodes(tmp_path, data):
     async with blob_nodes(tmp_path, 2) as world:
         one, two = [blobs_of((await world.client(number)).session) for number in range(2)]
         told = []
-        cid = await one.put(data, told=lambda *how: told.append(how))
+        cid = await one.put(data, on_progress=lambda *how: told.append(how))
         assert told[-1] == (3_000_004, 3_000_004)
         await two.fetch(str(cid), pin=True, name="mine")
         await two.save(cid, tmp_path / "copy")

@@ -176,28 +176,28 @@ def put(
     called = path.resolve().name if name is None else name
 
     async def send() -> StoredBlob:
-        with Progress(f"reading {called}") as told:
+        with Progress(f"reading {called}") as on_progress:
             total, done = _estimate_size(path), 0
 
             def hashed(size: int) -> None:
                 nonlocal done
                 done += size
-                told(done, total)
+                on_progress(done, total)
 
             local = await scan_in_thread(path, hashed)
         async with _blob_stores(nodes, everywhere, options) as reached:
             once = BlobDistributor()
 
-            async def store_blob(blobs: Blobs, from_here: bool, told: ProgressCallback) -> None:
+            async def store_blob(blobs: Blobs, from_here: bool, on_progress: ProgressCallback) -> None:
                 if from_here:
-                    await blobs.send(local, name=called, told=told)
+                    await blobs.send(local, name=called, on_progress=on_progress)
                 else:
-                    await blobs.fetch(local.cid, pin=True, name=called, told=told)
+                    await blobs.fetch(local.cid, pin=True, name=called, on_progress=on_progress)
 
             where = reached[0][0] if len(reached) == 1 else f"{len(reached)} nodes"
-            with Progress(f"sending {called} to {where}") as told:
+            with Progress(f"sending {called} to {where}") as on_progress:
                 await asyncio.gather(
-                    *(once.send_to(partial(store_blob, blobs), told) for _, blobs in reached)
+                    *(once.send_to(partial(store_blob, blobs), on_progress) for _, blobs in reached)
                 )
             return StoredBlob(str(local.cid), local.manifest.size, [node for node, _ in reached])
 
@@ -232,9 +232,12 @@ def pin(*, blob: str, nodes: tuple[str, ...], everywhere: bool, name: str, **opt
             rows = cluster.select_nodes(nodes, []) if nodes or everywhere else [cluster.here]
             reached = [await _open_blob_store(cluster, row) for row in rows]
             called = name or (blob if blob != str(cid) else "")
-            with Progress(f"pinning {blob[:20]} on {len(rows)} nodes") as told:
+            with Progress(f"pinning {blob[:20]} on {len(rows)} nodes") as on_progress:
                 await asyncio.gather(
-                    *(blobs.fetch(cid, pin=True, name=called, told=told) for _, blobs in reached)
+                    *(
+                        blobs.fetch(cid, pin=True, name=called, on_progress=on_progress)
+                        for _, blobs in reached
+                    )
                 )
             return StoredBlob(str(cid), None, [node for node, _ in reached])
 
@@ -270,10 +273,10 @@ def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> Do
     async def copy() -> DownloadedBlob:
         async with _blob_stores([on] if on else [], False, options) as [(_, blobs)]:
             cid = await _resolve_blob(blob, blobs)
-            with Progress(f"downloading {blob[:20]}") as told:
+            with Progress(f"downloading {blob[:20]}") as on_progress:
                 stored = {bytes(found.cid): found for found in await blobs.list()}
                 if cid.binary not in stored:
-                    await blobs.fetch(cid, told=told)
+                    await blobs.fetch(cid, on_progress=on_progress)
                     stored = {bytes(found.cid): found for found in await blobs.list()}
                 if target is not None and str(target) == "-":
                     if cid.binary in stored and stored[cid.binary].directory:
@@ -286,7 +289,7 @@ def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> Do
                 name = stored[cid.binary].name if cid.binary in stored else ""
                 path = target or Path(Path(name).name or str(cid))
                 try:
-                    await blobs.save(cid, path, told=told)
+                    await blobs.save(cid, path, on_progress=on_progress)
                 except OSError as problem:
                     raise CommandError(f"cannot write {path}: {problem.strerror}") from None
                 return DownloadedBlob(str(cid), str(path))

@@ -70,6 +70,6 @@ class UploadedDirectories:
         """Upload the directories to a node, and return their volumes by guest path."""
         volumes = {}
         for guest, sent in self._sent.items():
-            with Progress(f"sending {sent.blob.name} to {name}") as told:
-                volumes[guest] = await sent.send_to(node, told)
+            with Progress(f"sending {sent.blob.name} to {name}") as on_progress:
+                volumes[guest] = await sent.send_to(node, on_progress)
         return volumes

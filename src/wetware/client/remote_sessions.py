@@ -57,10 +57,10 @@ class RemoteSessions:
         cid = BlobCid.parse(str(start))
         state = (await self._call_without_timeout(self._node.executor.saved(cid=cid.binary))).state
         info = await self._call_without_timeout(state.info())
-        told: dict[str, Any] = {
+        limits: dict[str, Any] = {
             field.name: getattr(info.limits, field.name) or None for field in fields(Limits)
         }
-        return RemoteSession(self._node, state, Limits(**told), info.memory, cid)
+        return RemoteSession(self._node, state, Limits(**limits), info.memory, cid)
 
     async def program(self, saved: SavedSession, _limits: Limits) -> SavedSession:
         """Return the object to spawn in order to resume a saved session. See `Sessions.program`."""

@@ -97,8 +97,8 @@ class Candidate:
     @property
     def processors(self) -> int | None:
         """The node's published CPU count; None if it is missing or invalid."""
-        told = next(iter(self.values(PROCESSORS_KEY)), "")
-        return int(told) if told.isascii() and told.isdecimal() and 0 < len(told) < 5 and int(told) else None
+        text = next(iter(self.values(PROCESSORS_KEY)), "")
+        return int(text) if text.isascii() and text.isdecimal() and 0 < len(text) < 5 and int(text) else None
 
 
 @dataclass(frozen=True, slots=True)

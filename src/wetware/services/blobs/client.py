@@ -15,6 +15,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import hook_of
 from wetware.errors import LocalError, WetwareError
 from wetware.schema.blobs_capnp import Blobs as BlobsClient
@@ -64,13 +65,14 @@ class Blobs:
         self.capability = BlobsClient(hook_of(capability))
 
     # --- sending ---
+    @renamed_keywords(told="on_progress")
     async def put(
         self,
         content: bytes | str | os.PathLike[str],
         *,
         pin: bool = True,
         name: str | None = None,
-        told: Callable[[int, int], None] | None = None,
+        on_progress: Callable[[int, int], None] | None = None,
     ) -> BlobCid:
         """Upload a file or directory to the node, and return its CID. Only missing data is sent.
 
@@ -78,7 +80,7 @@ class Blobs:
             content: the path of a file or directory, or the bytes of a file.
             pin: whether to protect the blob from eviction until it is unpinned.
             name: the blob's name in listings; by default the name of the file or directory.
-            told: a progress callback, called with (bytes that the node has, total bytes).
+            on_progress: a progress callback, called with (bytes that the node has, total bytes).
 
         Raises:
             LocalError: the path does not exist, or contains files that blobs cannot store.
@@ -96,7 +98,9 @@ class Blobs:
                 cid = await self._upload(_chunks_by_path(path))
             else:
                 blob = await asyncio.to_thread(scan, content)
-                await self.send(blob, pin=pin, name=blob.name if name is None else name, told=told)
+                await self.send(
+                    blob, pin=pin, name=blob.name if name is None else name, on_progress=on_progress
+                )
                 return blob.cid
         if pin:
             await self.pin(cid, name or "")
@@ -112,13 +116,14 @@ class Blobs:
                 await upload.write(content=part)
         return BlobCid(bytes((await upload.finish()).cid))
 
+    @renamed_keywords(told="on_progress")
     async def send(
         self,
         blob: LocalBlob,
         *,
         pin: bool = True,
         name: str = "",
-        told: Callable[[int, int], None] | None = None,
+        on_progress: Callable[[int, int], None] | None = None,
     ) -> None:
         """Upload a blob that has already been hashed. The options are the same as for `put`."""
         from wetware.services.blobs.local_source import LocalSource
@@ -126,18 +131,19 @@ class Blobs:
         await self.capability.fetch(
             cid=blob.cid.binary,
             source=LocalSource(blob),
-            progress=None if told is None else ProgressReceiver(told),
+            progress=None if on_progress is None else ProgressReceiver(on_progress),
             pin=pin,
             name=name,
         )
 
+    @renamed_keywords(told="on_progress")
     async def fetch(
         self,
         cid: BlobCid | str,
         *,
         pin: bool = False,
         name: str = "",
-        told: Callable[[int, int], None] | None = None,
+        on_progress: Callable[[int, int], None] | None = None,
     ) -> None:
         """Have the node fetch a blob from the other nodes of its cluster.
 
@@ -145,7 +151,7 @@ class Blobs:
             RemoteError: no other node has the blob.
             LimitError: the node has no space for the blob.
         """
-        progress = None if told is None else ProgressReceiver(told)
+        progress = None if on_progress is None else ProgressReceiver(on_progress)
         await self.capability.fetch(cid=_as_blob_cid(cid).binary, progress=progress, pin=pin, name=name)
 
     # --- reading ---
@@ -194,19 +200,20 @@ class Blobs:
             for _, call in in_flight:
                 call.cancel()
 
+    @renamed_keywords(told="on_progress")
     async def save(
         self,
         cid: BlobCid | str,
         target: str | os.PathLike[str],
         *,
-        told: Callable[[int, int], None] | None = None,
+        on_progress: Callable[[int, int], None] | None = None,
     ) -> Path:
         """Download a blob to a new local path. An interrupted download is resumed.
 
         Args:
             cid: the blob.
             target: the destination path.
-            told: a progress callback, called with (bytes received, total bytes).
+            on_progress: a progress callback, called with (bytes received, total bytes).
 
         Raises:
             LocalError: the path already exists.
@@ -224,7 +231,7 @@ class Blobs:
         name, path = _as_blob_cid(cid), Path(target)
         manifest = await fetch_manifest(self.capability, name)
         copy = await asyncio.to_thread(LocalDownload, name, manifest, path)
-        transfer = Transfer(name, copy, on_progress=told)
+        transfer = Transfer(name, copy, on_progress=on_progress)
         transfer.search_finished = True
         transfer.offer(Holder("the node", self.capability))
         if not await transfer.run():
@@ -276,15 +283,15 @@ class Blobs:
 
 
 class ProgressReceiver(Progress_Server):
-    """A capability that receives a node's progress reports, and calls `told(bytes received, total bytes)`."""
+    """Receives a node's progress reports, and calls `on_progress(bytes received, total bytes)`."""
 
-    __slots__ = ("_told",)
+    __slots__ = ("_on_progress",)
 
-    def __init__(self, told: Callable[[int, int], None]) -> None:
-        self._told = told
+    def __init__(self, on_progress: Callable[[int, int], None]) -> None:
+        self._on_progress = on_progress
 
     async def update(self, *, done: int, total: int, context: Any) -> None:
-        self._told(done, total)
+        self._on_progress(done, total)
 
 
 def _chunks_of(content: bytes) -> Iterator[bytes]:

@@ -95,12 +95,12 @@ class LocalBlob:
         return content
 
 
-def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = None) -> LocalBlob:
+def scan(path: str | os.PathLike[str], on_progress: Callable[[int], object] | None = None) -> LocalBlob:
     """Hash a file or a directory, at a few GB per second.
 
     Args:
         path: the path of the file or directory.
-        told: called periodically with the number of bytes hashed since the last call.
+        on_progress: called periodically with the number of bytes hashed since the last call.
 
     Raises:
         LocalError: the path does not exist, cannot be read, or contains files that blobs cannot store.
@@ -116,7 +116,7 @@ def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = No
                 continue
             if len(entries) >= MAX_FILES:
                 raise LimitError(f"{path} has more than {MAX_FILES} files", limit="files", allowed=MAX_FILES)
-            state, pieces = _hash(found, told)
+            state, pieces = _hash(found, on_progress)
             executable = directory and bool(state.st_mode & _OWNER_EXECUTE_BIT)
             entries.append(Entry(name, state.st_size, pieces, executable))
             files[name] = found, _size_and_mtime(state)
@@ -126,7 +126,7 @@ def scan(path: str | os.PathLike[str], told: Callable[[int], object] | None = No
 
 
 async def scan_in_thread(
-    path: str | os.PathLike[str], told: Callable[[int], object] | None = None
+    path: str | os.PathLike[str], on_progress: Callable[[int], object] | None = None
 ) -> LocalBlob:
     """Run `scan` in a thread. Hashing stops if the caller is cancelled."""
     cancelled = threading.Event()
@@ -134,8 +134,8 @@ async def scan_in_thread(
     def on_progress(size: int) -> None:
         if cancelled.is_set():
             raise ClosedError("hashing was cancelled")
-        if told is not None:
-            told(size)
+        if on_progress is not None:
+            on_progress(size)
 
     try:
         return await asyncio.to_thread(scan, path, on_progress)
@@ -173,7 +173,7 @@ def _walk(folder: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, Path | N
             yield entry.name, None
 
 
-def _hash(path: Path, told: Callable[[int], object] | None) -> tuple[os.stat_result, bytes]:
+def _hash(path: Path, on_progress: Callable[[int], object] | None) -> tuple[os.stat_result, bytes]:
     """Return a file's `stat` result and the hashes of its pieces."""
     # Without O_NONBLOCK, opening a named pipe would wait for a writer.
     with os.fdopen(os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK), "rb", buffering=0) as file:
@@ -189,8 +189,8 @@ def _hash(path: Path, told: Callable[[int], object] | None) -> tuple[os.stat_res
             if file.readinto(buffer[:size]) != size:
                 raise LocalError(f"{path} changed while it was being read: try again once it is stable")
             hashes.append(digest_of(buffer[:size]))
-            if told is not None:
-                told(size)
+            if on_progress is not None:
+                on_progress(size)
         if _size_and_mtime(os.fstat(file.fileno())) != _size_and_mtime(state):
             raise LocalError(f"{path} changed while it was being read: try again once it is stable")
         return state, b"".join(hashes)

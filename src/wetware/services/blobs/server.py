@@ -209,7 +209,7 @@ class BlobsServer(SourceServer, Blobs_Server):
     ) -> None:
         self._check(cid, write=True)
         fetcher = await self._blobs.opened()
-        told = _ProgressReporter(progress) if progress else None
+        reporter = _ProgressReporter(progress) if progress else None
         holder, size = self._holder, 0
         if source and holder.limit is not None:  # refuse before the transfer, not after it
             manifest = await fetch_manifest(source, cid)
@@ -220,7 +220,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         holder.in_flight.add(size, holder.limit)
         try:
             await fetcher.fetch(
-                cid, source or None, told, slots=holder.transfers, pin=pin, viewer=self._viewer
+                cid, source or None, reporter, slots=holder.transfers, pin=pin, viewer=self._viewer
             )
         finally:
             holder.in_flight.remove(size)
