@@ -1,5 +1,6 @@
 """Linking native modules of Python packages: how they are rewritten, and which are refused."""
 
+import json
 import re
 from contextlib import suppress
 
@@ -11,6 +12,7 @@ from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout, is_needed
+from wetware.wasm.linking.linked_component import analyse
 from wetware.wasm.linking.setup import places_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.stack_checks import add_stack_checks
@@ -21,9 +23,13 @@ BASES = '(import "env" "__memory_base" (global i32)) (import "env" "__table_base
 MEMORY = '(import "env" "memory" (memory 0)) (import "env" "__indirect_function_table" (table 0 funcref))'
 
 
-def library(text, *, memory=0, table=0, name="/fast.so"):
+def binary(text, *, memory=0, table=0):
     sizes = f"(@dylink.0 (mem-info (memory {memory} 2) (table {table} 0)))"
-    return SharedLibrary.read(name, wat_to_wasm(f"(module {sizes} {text})".encode()))
+    return wat_to_wasm(f"(module {sizes} {text})".encode())
+
+
+def library(text, *, name="/fast.so", **sizes):
+    return SharedLibrary.read(name, binary(text, **sizes))
 
 
 def compiles(found):
@@ -48,7 +54,10 @@ def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted
       (func $method (param {"i32 " * given}) (result i32) (i32.const 7)) (elem (global.get 1) func $method)
       (func (export "__wasm_apply_data_relocs") {store.format(16, 0)} {store.format(20, 1)})"""
     found = library(text, memory=64, table=1)
-    assert adapt_functions(found) == adapted
+    analysis = json.loads(json.dumps(analyse("/fast.so", binary(text, memory=64, table=1))))
+    analysed = library(text, memory=64, table=1)
+    assert adapt_functions(found) == adapt_functions(analysed, analysis["mismatches"]) == adapted
+    assert (analysed.encoded(), analysis["legacy_exceptions"]) == (found.encoded(), False)
     assert found.elements == [0, 2][: 1 + adapted]
     assert found.table == (1 + adapted, 1)
     compiles(found)

@@ -18,12 +18,12 @@ from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32
 from wetware.wasm.loading.binary import leb, signed_leb
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
     from wetware.wasm.linking.relocations import Pointer
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["adapt_functions"]
+__all__ = ["adapt_functions", "find_mismatches"]
 
 _PARAMETER_COUNTS: Final = {0x1: 2, 0x3: 3, 0x4: 2, 0x8: 2, 0x80: 3, 0x82: 4, 0x282: 5}
 """The number of parameters of a method, keyed by its calling convention flags."""
@@ -98,28 +98,36 @@ class _Slots:
                         yield slot, called_with
 
 
-def adapt_functions(library: SharedLibrary) -> int:
-    """Add an adapter for each slot whose function has the wrong type. Return the number of adapters."""
+def _signature(parameters: int) -> bytes:
+    return b"\x60" + leb(parameters) + bytes([I32]) * parameters + b"\1" + bytes([I32])
+
+
+def find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
+    """Return the slots whose function has the wrong type, as (address, function, number of arguments)."""
     pointers = read_pointers(library)
-    if not pointers:
-        return 0
+    found = []
+    for slot, parameters in _Slots(library, pointers).find() if pointers else ():
+        at = pointers[slot].distance
+        if not 0 <= at < len(library.elements):
+            continue
+        given = library.type_of(library.elements[at])
+        # CPython's own adapters also handle only 32-bit parameters.
+        if given != _signature(parameters) and given == _signature(given[1]):
+            found.append((slot, library.elements[at], parameters))
+    return found
+
+
+def adapt_functions(library: SharedLibrary, mismatches: Iterable[Sequence[int]] | None = None) -> int:
+    """Add an adapter for each slot whose function has the wrong type. Return the number of adapters.
+
+    `mismatches` is the result of `find_mismatches`, if that is already known.
+    """
     places: dict[tuple[int, int], int] = {}
     stores = bytearray()
     bases = {each.name: leb(index) for index, each in enumerate(library.imported(GLOBAL))}
     imported = len(library.imported(FUNCTION))
-    original = len(library.elements)
-    for slot, parameters in _Slots(library, pointers).find():
-        at = pointers[slot].distance
-        if not 0 <= at < original:
-            continue
-        function = library.elements[at]
-        wanted = b"\x60" + leb(parameters) + bytes([I32]) * parameters + b"\1" + bytes([I32])
-        given = library.type_of(function)
-        if given == wanted:
-            continue
-        count = given[1]
-        if given != b"\x60" + leb(count) + bytes([I32]) * count + b"\1" + bytes([I32]):
-            continue  # CPython's own adapters also handle only 32-bit parameters
+    for slot, function, parameters in find_mismatches(library) if mismatches is None else mismatches:
+        wanted, count = _signature(parameters), library.type_of(function)[1]
         if (function, parameters) not in places:
             places[function, parameters] = len(library.elements)
             library.elements.append(imported + len(library.functions))

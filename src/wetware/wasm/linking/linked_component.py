@@ -12,12 +12,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypedDict
 
 from blake3 import blake3
 
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
-from wetware.wasm.linking.adapters import adapt_functions
+from wetware.wasm.linking.adapters import adapt_functions, find_mismatches
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import INTERPRETER, PLACES, Interpreter, Layout, is_needed
 from wetware.wasm.linking.setup import opening_module, places_module
@@ -27,9 +27,9 @@ from wetware.wasm.linking.starting import begin_without_clearing
 from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
-__all__ = ["Linked", "link", "linker_digest", "main_module"]
+__all__ = ["Analysis", "Linked", "analyse", "analysis_key", "link", "linker_digest", "main_module"]
 
 _INSTANCE_SORT: Final = 0x12
 _SUPPORT, _LIBCXX = "support", "libcxx"
@@ -73,7 +73,34 @@ def linker_digest() -> bytes:
     return blake3(_LINKER_VERSION + _support_library(_SUPPORT) + _support_library(_LIBCXX)).digest()
 
 
-def _prepare_libraries(interpreter: Interpreter, contents: Mapping[str, bytes]) -> list[SharedLibrary]:
+class Analysis(TypedDict):
+    """The rewrites that a library needs. Finding them is slow, so the extras ship them.
+
+    Attributes:
+        legacy_exceptions: Whether the library uses the legacy encoding of exceptions.
+        mismatches: The result of `find_mismatches`.
+    """
+
+    legacy_exceptions: bool
+    mismatches: Sequence[Sequence[int]]
+
+
+def analysis_key(content: bytes) -> str:
+    """Return the name under which `link` looks for a library's analysis."""
+    return blake3(content).update(_LINKER_VERSION).hexdigest()
+
+
+def analyse(name: str, content: bytes) -> Analysis:
+    """Find the rewrites that a library needs. Raises the errors of `link`."""
+    library = SharedLibrary.read(name, content)
+    bodies = list(library.bodies)
+    convert_legacy_exceptions(library)
+    return Analysis(legacy_exceptions=library.bodies != bodies, mismatches=find_mismatches(library))
+
+
+def _prepare_libraries(
+    interpreter: Interpreter, contents: Mapping[str, bytes], analyses: Mapping[str, Analysis]
+) -> list[SharedLibrary]:
     """Parse and rewrite the libraries. Return them after the support libraries that they need."""
     libraries = [SharedLibrary.read(_SUPPORT, _support_library(_SUPPORT))]
     libraries += (SharedLibrary.read(name, content) for name, content in contents.items())
@@ -81,27 +108,35 @@ def _prepare_libraries(interpreter: Interpreter, contents: Mapping[str, bytes]) 
     if is_needed(libcxx, interpreter, libraries):
         libraries.insert(1, libcxx)
     for library in libraries:
-        convert_legacy_exceptions(library)
-        adapt_functions(library)
+        known = analyses.get(analysis_key(contents.get(library.name, b"")))
+        if known is None or known["legacy_exceptions"]:
+            convert_legacy_exceptions(library)
+        adapt_functions(library, None if known is None else known["mismatches"])
         begin_without_clearing(library)
         add_stack_checks(library)
     return libraries
 
 
-def link(component: Buffer, interpreter: Interpreter, libraries: Mapping[str, bytes]) -> Linked:
+def link(
+    component: Buffer,
+    interpreter: Interpreter,
+    libraries: Mapping[str, bytes],
+    analyses: Mapping[str, Analysis] | None = None,
+) -> Linked:
     """Link libraries to an interpreter, together with the support libraries.
 
     Args:
         component: The interpreter's component.
         interpreter: The interface of its core module.
         libraries: The libraries by name, which is also the path by which `dlopen` finds each.
+        analyses: Trusted results of `analyse`, by `analysis_key`. They only save time.
 
     Raises:
         UnlinkableError: A library has an unsupported structure, or an unresolved symbol.
         LocalError: A library is corrupt.
     """
     data = view_of(component)
-    layout = Layout(interpreter, _prepare_libraries(interpreter, libraries))
+    layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, analyses or {}))
     opening, behind, table = opening_module(layout)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:

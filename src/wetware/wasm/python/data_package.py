@@ -4,6 +4,7 @@ Their distributions share the namespace package `wetware_data`; `native/data_pac
 
     wheels/          the guest wheels
     index/*.json     each wheel's dependencies, so that common requirements are resolved without pip
+    linking/*.json   the rewrites that each native module needs (`linking/linked_component.py`)
     code/            native code, named by the CID of its WebAssembly source
     bytecode/        compiled Python modules (`module_code.py`)
 
@@ -16,7 +17,7 @@ import json
 import re
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.python.wheels import WASI, normalized
 
@@ -27,11 +28,13 @@ __all__ = [
     "BYTECODE",
     "CODE",
     "INDEX",
+    "LINKING",
     "NAME",
     "WHEELS",
     "folder",
     "folders",
     "is_native_wheel",
+    "merged",
     "name_of",
     "resolve",
     "wheels",
@@ -40,6 +43,7 @@ __all__ = [
 NAME: Final = "wetware_data"
 WHEELS: Final = "wheels"
 INDEX: Final = "index"
+LINKING: Final = "linking"
 CODE: Final = "code"
 BYTECODE: Final = "bytecode"
 
@@ -80,7 +84,7 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     Returns None if pip must decide: a package is not installed, or a requirement is more than a name with an
     optional `>=`.
     """
-    installed, dependencies = wheels(), _dependencies()
+    installed, dependencies = wheels(), merged(INDEX)
     chosen: dict[str, Path] = {}
     pending = list(requirements)
     while pending:
@@ -96,14 +100,14 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     return sorted(chosen.values()) or None
 
 
-def _dependencies() -> dict[str, list[str]]:
-    """Return the names of each wheel's dependencies, by file name, if the extras have all of them."""
-    found: dict[str, list[str]] = {}
-    for place in folders(INDEX):
+def merged(kind: str) -> dict[str, Any]:
+    """Return the union of the JSON objects in the folders `INDEX` or `LINKING`."""
+    found: dict[str, Any] = {}
+    for place in folders(kind):
         for path in place.glob("*.json"):
             try:
                 found |= json.loads(path.read_bytes())
-            except (OSError, ValueError):  # pip can still resolve its wheels
+            except (OSError, ValueError):  # these files only save time
                 continue
     return found
 

@@ -32,6 +32,7 @@ from wetware.wasm.linking.units import Units, units_of
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.merging import Shared
 from wetware.wasm.loading.types import MemoryType, TableType
+from wetware.wasm.python import data_package
 from wetware.wasm.python.c_stack import with_growing_stack
 from wetware.wasm.python.immortal import make_immortal
 from wetware.wasm.python.landmarks import Landmarks, find_gil, find_landmarks
@@ -144,7 +145,7 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Unit
     interpreter = Interpreter(
         *(interface, symbols["addresses"], symbols["places"], parts.image.size, largest.minimum)
     )
-    linked = link(source, interpreter, libraries)
+    linked = link(source, interpreter, libraries, data_package.merged(data_package.LINKING))
     content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
     content.extend(bytes(-len(content) % _PAGE))
     keep(path.with_suffix(".image"), content)

@@ -310,8 +310,10 @@ async def compiled(
     modules: dict[str, Module] = {}
     for name, source in units.modules.items():
         code = parts.modules[name]
-        info = await asyncio.to_thread(read_module, source)
-        modules[name] = await _cached_module(compiler, code) or await compiler.compile(code, source, info)
+        module = await _cached_module(compiler, code)
+        if module is None:
+            module = await compiler.compile(code, source, await asyncio.to_thread(read_module, source))
+        modules[name] = module
     return Runner(cid, linkage, component, modules, parts)
 
 
