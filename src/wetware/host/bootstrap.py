@@ -25,7 +25,7 @@ __all__ = ["NothingOfferedError", "Offer"]
 
 
 class NothingOfferedError(BrokenError):
-    """The process has ended, so it no longer offers a capability.
+    """The process has ended, so its exported capability is no longer available.
 
     Attributes:
         reason: the exit reason of the process.
@@ -50,7 +50,7 @@ class Offer:
         self._waiting: list[asyncio.Future[Client | ExitReason]] = []
 
     def give(self, capability: Client | None) -> None:
-        """Set the offered capability, or withdraw it with None."""
+        """Set the capability that the process exports, or withdraw it by passing None."""
         self.capability = capability
         if capability is not None:
             for answer in self._waiting:
@@ -58,7 +58,7 @@ class Offer:
                     answer.set_result(capability)
 
     async def take(self, process: Process) -> Client:
-        """Wait for the offered capability and return it. See `Process.capability`."""
+        """Wait until the process exports a capability, and return it. See `Process.capability`."""
         if self.capability is not None and process.entry.live:
             return self.capability
         if process.reason is not None:

@@ -132,7 +132,7 @@ class ExecutorFacade(Executor_Server):
 
     @property
     def caller(self) -> Entry | None:
-        """The calling process, or None if the holder is not a local process."""
+        """The local process that holds this capability, or None if a client or remote process holds it."""
         return None if self.root is None else self.root.entry
 
     @property

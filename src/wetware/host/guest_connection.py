@@ -215,7 +215,7 @@ class GuestConnection:
 
     # --- what the guest offers ---
     def provide(self, capability: Client | None) -> None:
-        """Set the capability that the guest offers, or withdraw it with None."""
+        """Set the capability that the guest exports, or withdraw it by passing None."""
         if not self._closed:
             self.process.offer.give(capability or None)
 

@@ -145,7 +145,7 @@ class NodeHandoffs(GiverNetwork):
 
     # --- reconnection ---
     def is_resumable(self, cap: Cap) -> bool:
-        """Return whether to keep a handed-off object of this process when its holder disconnects."""
+        """Return whether to retain a handed-off local object after the node that imported it disconnects."""
         end = unwrap_membranes(cap)
         return (
             isinstance(end, LocalCap)

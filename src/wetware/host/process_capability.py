@@ -45,7 +45,7 @@ class ProcessFacade(Process_Server):
 
     @property
     def caller(self) -> Entry | None:
-        """The calling process, or None if the holder is not a local process."""
+        """The local process that holds this capability, or None if a client or remote process holds it."""
         return self._executor_facade.caller
 
     async def wait(self, *, context: Any) -> Any:

@@ -146,7 +146,7 @@ class RemoteNodes:
         return (await peering.offered(reference=reference)).capability
 
     async def offered(self, reference: bytes) -> Client:
-        """Return the capability that a local process offers. Raises the same errors as `introduce`."""
+        """Return the capability that a local process exports. Raises the same errors as `introduce`."""
         found = self.find_by_reference(reference)
         if found is None:
             raise FailedError("no such process on this node, or all references to it were released")

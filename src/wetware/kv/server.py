@@ -230,7 +230,7 @@ class StoreService(Generic[K]):
             self._checking = None
 
     def revoke_lease_in_background(self, lease: int) -> None:
-        """End a lease in the background, after its holder has released it or disconnected."""
+        """End a lease in the background, after its client has released it or disconnected."""
         task = asyncio.get_running_loop().create_task(self._end(lease), name=f"end of lease {lease}")
         self._lease_end_tasks.add(task)
         task.add_done_callback(self._lease_end_tasks.discard)
@@ -445,7 +445,7 @@ class StoreHandle(Store_Server):
 
 
 class _LeaseHandle(Lease_Server):
-    """The capability that represents a lease to its holder."""
+    """The capability that a client holds to keep a lease alive."""
 
     __slots__ = ("_ended", "_holder", "_number", "_service")
 

@@ -64,7 +64,7 @@ class Links:
 
     # --- stimuli ---
     def link(self, stimulus: Link) -> Sequence[Instruction]:
-        """Handle `Link`."""
+        """Handle a `Link` request, which links two local processes."""
         a, b = stimulus.a, stimulus.b
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
@@ -84,14 +84,14 @@ class Links:
         return _NO_INSTRUCTIONS
 
     def unlink(self, stimulus: Unlink) -> Sequence[Instruction]:
-        """Handle `Unlink`."""
+        """Handle an `Unlink` request, which removes the link between two local processes."""
         a, b = stimulus.a, stimulus.b
         if is_live_requester(stimulus.by) and a.links and b.links and b in a.links:
             del a.links[b], b.links[a]
         return _NO_INSTRUCTIONS
 
     def link_foreign(self, stimulus: LinkForeign) -> Sequence[Instruction]:
-        """Handle `LinkForeign`."""
+        """Handle a `LinkForeign` request, which links a local process to a remote process."""
         entry, peer = stimulus.entry, stimulus.peer
         if not is_live_requester(stimulus.by):
             return _NO_INSTRUCTIONS
@@ -111,7 +111,7 @@ class Links:
         return _NO_INSTRUCTIONS
 
     def unlink_foreign(self, stimulus: UnlinkForeign) -> Sequence[Instruction]:
-        """Handle `UnlinkForeign`."""
+        """Handle an `UnlinkForeign` request, which removes a link to a remote process."""
         entry, peer = stimulus.entry, stimulus.peer
         if is_live_requester(stimulus.by) and entry.foreign and peer in entry.foreign:
             del entry.foreign[peer]
@@ -119,7 +119,7 @@ class Links:
         return _NO_INSTRUCTIONS
 
     def foreign_ended(self, stimulus: ForeignEnded) -> Sequence[Instruction]:
-        """Handle `ForeignEnded`."""
+        """Handle a `ForeignEnded` event, which reports that a linked remote process has exited."""
         peer, reason = stimulus.peer, stimulus.reason
         origin = peer
         # An integer origin is a pid on the other node, and would be mistaken for a local pid.

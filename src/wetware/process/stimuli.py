@@ -236,7 +236,9 @@ class ForeignEnded:
 
 @record(slots=True)
 class Wait:
-    """Wait for a process to exit. The table replies with one `AnswerWait`, at once if it has exited.
+    """A request to wait for a process to exit.
+
+    The table replies with one `AnswerWait`. The reply is immediate if the process has already exited.
 
     Refused:
         InitError: the process is INIT.
@@ -257,7 +259,9 @@ class CancelWait:
 
 @record(slots=True)
 class Monitor:
-    """Monitor a process. Answered by one `NotifyMonitor`, at once if the process has ended.
+    """A request to monitor a process.
+
+    The table replies with one `NotifyMonitor`. The reply is immediate if the process has already ended.
 
     Refused:
         InitError: the process is INIT.

@@ -38,7 +38,7 @@ class Watchers:
         self.max_monitors = max_monitors
 
     def wait(self, stimulus: Wait) -> Sequence[Instruction]:
-        """Handle `Wait`."""
+        """Handle a `Wait` request for a process's exit code."""
         entry, token = stimulus.entry, stimulus.token
         if entry.state == EXITED and entry.reason is not None:
             return (AnswerWait(token, entry.reason),)
@@ -46,7 +46,7 @@ class Watchers:
         return _NO_INSTRUCTIONS
 
     def monitor(self, stimulus: Monitor) -> Sequence[Instruction]:
-        """Handle `Monitor`."""
+        """Handle a `Monitor` request for a process's exit reason."""
         entry, token = stimulus.entry, stimulus.token
         if entry.state == EXITED and entry.reason is not None:
             return (NotifyMonitor(token, entry.reason),)
@@ -69,14 +69,14 @@ class Watchers:
 
     @staticmethod
     def cancel_wait(stimulus: CancelWait) -> Sequence[Instruction]:
-        """Handle `CancelWait`."""
+        """Handle a `CancelWait` request, which withdraws a pending `Wait`."""
         if stimulus.entry.waits:
             stimulus.entry.waits.pop(stimulus.token, None)
         return _NO_INSTRUCTIONS
 
     @staticmethod
     def cancel_monitor(stimulus: CancelMonitor) -> Sequence[Instruction]:
-        """Handle `CancelMonitor`."""
+        """Handle a `CancelMonitor` request, which withdraws a pending `Monitor`."""
         if stimulus.entry.monitors:
             stimulus.entry.monitors.pop(stimulus.token, None)
         return _NO_INSTRUCTIONS

@@ -178,7 +178,7 @@ Instruction = Send | Joined | Updated | Suspected | Recovered | Left | Supersede
 def split_into_messages(
     beats: Sequence[tuple[Heartbeat, float]], deaths: Sequence[Obituary], *, spread: bool
 ) -> list[News]:
-    """Split heartbeats and obituaries into messages of bounded size."""
+    """Split heartbeats and death notices into gossip messages of bounded size."""
     lives = [tuple(beats[at : at + MAX_BEATS]) for at in range(0, len(beats), MAX_BEATS)]
     ends = [tuple(deaths[at : at + MAX_BEATS]) for at in range(0, len(deaths), MAX_BEATS)]
     return [News(some, (), spread) for some in lives] + [News((), some, spread) for some in ends]

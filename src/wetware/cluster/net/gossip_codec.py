@@ -115,7 +115,7 @@ class IncomingGossip:
 
 
 class KeyGossipSigner:
-    """Signs the heartbeats and obituaries of a node with its key."""
+    """Signs a node's heartbeats and death notices (obituaries) with its private key."""
 
     __slots__ = ("_key", "host", "meta", "server")
 

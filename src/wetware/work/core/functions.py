@@ -236,7 +236,7 @@ class Function(Task):
         return {**self.closed, **{number: _digest(to, what) for number, (to, what, _) in self.asks.items()}}
 
     def changed_questions(self, report: Report) -> list[str]:
-        """Return the numbers of the waits whose question or recipient differs from an earlier attempt."""
+        """Return the numbers of the waits whose question or addressee differs from an earlier attempt."""
         published = self._question_digests()
         return [
             number

@@ -193,7 +193,7 @@ def _is_between_steps(service: Service, copies: Mapping[int, Replica]) -> bool:
 
 
 def next_to_replace(service: Service, copies: Mapping[int, Replica]) -> int | None:
-    """Return the slot of the next replica to replace. Replicas that are not ready go first."""
+    """Return the record slot of the next replica to replace, preferring replicas that are not ready."""
     old = [(copy.ready, slot) for slot, copy in copies.items() if copy.version != service.version]
     return min(old)[1] if old and _is_between_steps(service, copies) else None
 

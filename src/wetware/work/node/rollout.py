@@ -63,7 +63,7 @@ class KnownService:
 
     @property
     def replicas(self) -> dict[int, Replica]:
-        """The replicas, by slot."""
+        """The records of the service's replicas, keyed by slot number."""
         return {slot: copy for slot, (copy, _) in self.copies.items()}
 
     @property
