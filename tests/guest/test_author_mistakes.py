@@ -94,8 +94,8 @@ def test_native_code_gets_a_hint_at_run_time(python):
     assert python(
         {"__main__.py": "import fast._c", "fast/__init__.py": "", "fast/_c.cpython-314.so": ""}
     ) == ("hint: fast/_c.cpython-314.so is native machine code, which a guest cannot load: use pure Python")
-    assert python("import fcntl") == (
-        "hint: fcntl is not available in a guest: it needs an operating system or native code"
+    assert python("import syslog") == (
+        "hint: syslog is not available in a guest: it needs an operating system or native code"
     )
 
 

@@ -13,7 +13,7 @@ IMPORTABLE = (
     "bz2 ctypes ctypes.util ctypes.wintypes doctest lzma mmap multiprocessing.synchronize pdb pydoc readline "
     "sqlite3 ssl termios tty"
 )
-ABSENT = "curses fcntl grp pwd resource syslog _posixsubprocess _uuid"
+ABSENT = "curses grp pwd resource syslog _posixsubprocess _uuid"
 
 
 async def test_stubs_import_and_absent_modules_do_not(run_python):

@@ -162,7 +162,7 @@ _FAILING = [  # These end with an exception or a nonzero exit code.
     "import os\nos.unlink(path)",
     "import os\nos.truncate(path, 0)",
     "import os\nos.rename(path, path + '2')",
-    "import os\nos.chmod(path, 0o777)\nos.stat(path)",  # on WASI, chmod itself is a no-op
+    "import os\nos.chmod(path, 0o777)\nos.stat(path)",
     "import os\nos.readlink(path)",
     "import os\nos.symlink(path, 'x')\nopen('x').read()",
     "import os\nos.link(path, 'x')\nopen('x').read()",

@@ -1,7 +1,11 @@
 """The standard library in the sandbox, compared with Linux."""
 
-import random
+import json
+import os
+import subprocess
+import sys
 import time
+from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
@@ -10,67 +14,6 @@ from wetware import Dir, Node
 from wetware.cli.session import fork
 
 pytestmark = PYTHON_GUESTS
-
-APPLY = """
-import os, shutil, stat
-
-def write(path, _):
-    with open(path, "w") as file:
-        file.write(path[-3:])
-
-def read(path, _):
-    with open(path) as file:
-        return file.read()
-
-OPERATIONS = {
-    "write": write,
-    "read": read,
-    "mkdir": lambda path, _: os.mkdir(path),
-    "rmdir": lambda path, _: os.rmdir(path),
-    "unlink": lambda path, _: os.unlink(path),
-    "rename": os.rename,
-    "link": lambda path, other: os.link(path, other) if not os.path.islink(path) else None,
-    "symlink": lambda path, other: os.symlink(os.path.basename(other.rstrip("/")), path),
-    "same": os.path.samefile,
-    "copy": lambda path, other: bool(shutil.copyfile(path, other)),
-    "mode": lambda path, _: stat.S_IFMT(mode := os.stat(path).st_mode) | mode & stat.S_IRWXU,
-    "list": lambda path, _: sorted(os.listdir(path)),
-}
-
-def apply(root, steps):
-    os.mkdir(root)
-    outcomes = []
-    for name, path, other in steps:
-        try:
-            outcomes.append(OPERATIONS[name](f"{root}/{path}", f"{root}/{other}"))
-        except OSError:
-            outcomes.append("refused")
-    return outcomes
-"""
-
-
-@pytest.mark.parametrize("place", ["tree", "granted"])
-async def test_random_file_operations_match_linux(node, tmp_path, place):
-    native = {}
-    exec(APPLY, native)
-    chance = random.Random(1)
-    paths = [*"abc" * 4, "a/", "b/", "c/", "a/b", "a/c", "b/a"]
-    if place == "granted":  # the engine resolves these paths, and has its own rules for trailing slashes
-        paths = [path.rstrip("/") for path in paths]
-    histories = [
-        [[chance.choice(list(native["OPERATIONS"])), *chance.choices(paths, k=2)] for _ in range(30)]
-        for _ in range(40 if place == "tree" else 15)
-    ]
-    result = await node.run(
-        f"{APPLY}\n[apply(f'{{top}}/in{{n}}', steps) for n, steps in enumerate(histories)]",
-        values={"histories": histories, "top": "/data" if place == "granted" else "/tmp"},
-        dirs=[Dir(tmp_path, "/data", writable=True)],
-    )
-    assert result.ok, result.stderr
-    for number, steps in enumerate(histories):
-        expected = native["apply"](tmp_path / f"native{number}", steps)
-        for count, (found, right) in enumerate(zip(result.value[number], expected, strict=True), 1):
-            assert found == right, str(steps[:count])
 
 
 async def test_copying_a_link_onto_its_target_is_refused(node, tmp_path):
@@ -100,6 +43,14 @@ async def test_strftime_directives_match_glibc(node):
             "import datetime as d, decimal\n{d.date(2025, 1, 2): decimal.Decimal('1.10')}",
             {"2025-01-02": "1.10"},
         ),
+        ("import os\nos.write(os.open('a', os.O_CREAT | os.O_WRONLY), bytes(200_000))", 200_000),
+        (
+            (
+                "open('a', 'w').write('01234')\nf = open('a', 'r+b', 0)\n"
+                "f.write(b'a'), f.read(2), f.write(b'b')\nopen('a').read()"
+            ),
+            "a12b4",
+        ),
         ("import decimal\n{decimal.Decimal(1): 1, '1': 2}", None),
     ],
 )
@@ -114,19 +65,48 @@ async def test_common_os_and_time_calls_return_plausible_values(node, source, va
         ("import seaborn", "needs matplotlib"),
         ("import cgi", "was removed"),
         ("len(range(10**10))", "32 bits"),
+        ("import sqlite3\nsqlite3.connect('').execute('create virtual table t using fts5(x)')", "full-text"),
     ],
 )
 async def test_hint_names_the_cause(node, source, hint):
     assert hint in (await node.run(source)).stderr.rpartition("hint:")[2]
 
 
-async def test_sqlite_lock_is_released_when_its_process_exits(node, tmp_path):
-    dirs = [Dir(tmp_path, "/data", writable=True)]
-    connect = "import os, sqlite3\ndb = sqlite3.connect('/data/a.db', timeout=0)\n"
-    write = "db.executescript('create table t(x); insert into t values (1); begin; delete from t')\n"
-    await node.run(f"{connect}{write}os.mkdir('/data/mine.lock')\nos._exit(1)", dirs=dirs)
-    assert (await node.run(f"{connect}db.execute('select x from t').fetchall()", dirs=dirs)).value == [[1]]
-    assert (tmp_path / "mine.lock").is_dir()
+async def test_missing_locale_gives_a_warning(node):
+    source = "import locale\nlocale.setlocale(locale.LC_ALL, 'C')\nlocale.setlocale(locale.LC_ALL, 'de_DE')"
+    result = await node.run(source)
+    assert (result.ok, result.stderr.count("only the C locale")) == (True, 1)
+
+
+LOCAL_TIMES = """
+import os, time
+from datetime import datetime
+seen = [time.tzname[0]]
+for zone in zones:
+    os.environ["TZ"] = zone
+    time.tzset()
+    seen.append([*time.tzname, time.timezone, time.altzone, time.daylight])
+    for seconds in (-86_400, 1_736_000_000, 1_743_296_400, 1_751_000_000, 1_761_440_400, 4_000_000_000):
+        local, moment = time.localtime(seconds), datetime.fromtimestamp(seconds)
+        seen.append([*local, local.tm_zone, time.ctime(seconds), time.strftime("%s %z %Z", local)])
+        seen.append([time.mktime(local), moment.timestamp(), moment.fold, str(moment.astimezone())])
+    seen.append([time.mktime((2025, month, 9, 12, 0, 0, 0, 0, dst)) for month in (1, 7) for dst in (-1, 0)])
+"""
+
+
+@pytest.mark.skipif(not Path("/usr/share/zoneinfo/Europe").is_dir(), reason="the C library has no time zones")
+async def test_local_time_follows_tz_as_on_linux(node):
+    zones = ["Europe/Berlin", ":America/New_York", "Asia/Kolkata", "UTC", "JST-9", "<-03>3"]
+    source = f"zones = {zones!r}{LOCAL_TIMES}import json\nprint(json.dumps(seen))"
+    environment = {"TZ": "CET-1CEST,M3.5.0,M10.5.0/3"}
+    result = await node.run(source, env=environment)
+    assert result.ok, result.stderr
+    assert json.loads(result.stdout) == json.loads(native_output(source, environment))
+
+
+def native_output(source, environment):
+    command = [sys.executable, "-c", source]
+    return subprocess.run(command, env=os.environ | environment, capture_output=True, check=True).stdout
 
 
 @pytest.mark.slow

@@ -9,8 +9,8 @@ from wetware.wasm.engine import Engine
 from wetware.wasm.wasi import listing
 from wetware.wasm.wasi.listing import Listing, Listings, entries
 from wetware.wasm.wasi.setup import Directory, WasiSetup
+from wetware.wasm.wasi2.descriptors import Descriptor, Entries
 from wetware.wasm.wasi2.file_store import FileStores
-from wetware.wasm.wasi2.filesystem import Descriptor, _Entries
 
 
 def raw(count, first=1):
@@ -80,7 +80,7 @@ def test_component_lists_every_file(tmp_path, monkeypatch, window):
     fiber = SimpleNamespace(limits=SimpleNamespace(descriptors=64))
     directories = [Directory(tmp_path, "/", writable=True)]
     files = FileStores(engine).open(fiber, WasiSetup(["a"], directories=directories))
-    found = _Entries(Descriptor(files, files.roots[0], frozenset()))
+    found = Entries(Descriptor(files, files.roots[0], frozenset()))
     seen = set()
     while (entry := found.next()) is not None:
         seen.add(entry[1])

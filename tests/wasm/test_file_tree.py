@@ -2,9 +2,9 @@
 
 import pytest
 
-from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Space, folder_of
-from wetware.wasm.wasi2.file_store import FileError
+from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Saved, Space, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
+from wetware.wasm.wasi2.file_types import FileError
 
 CREATE, DIRECTORY, EXCLUSIVE, TRUNCATE = 1, 2, 4, 8
 
@@ -195,3 +195,20 @@ def test_tree_is_saved_and_restored(tree, memory):
         ["sub", "link", "empty", "x.db.lock"],
     )
     assert (other.stat_at(3, 1, "sub/a").modified, other.changed()) == (7, {})
+
+
+def test_exclusive_creation_does_not_follow_a_dangling_link(tree):
+    tree.symlink("target", 3, "link")
+    with pytest.raises(FileError, match="exist"):
+        opened(tree, "link", CREATE | EXCLUSIVE, write=True)
+
+
+def test_restore_links_files_with_one_inode_only_if_their_content_is_equal(tree):
+    tree.restore([Saved("a", 9, 0, b"same"), Saved("b", 9, 0, b"same"), Saved("c", 9, 0, b"differs")])
+    write(tree, "a", b"new")
+    assert [read(tree, name) for name in "abc"] == [b"new", b"new", b"differs"]
+
+
+def test_forged_snapshot_cannot_change_the_devices_of_other_processes(tree):
+    tree.restore([Saved("dev/null", 9, 0, None, 0o400)])
+    assert DEVICES.content["null"].mode == 0o666

@@ -7,15 +7,19 @@ Invariants:
 
 1. `note` records what is open without changing anything, so the original process can continue.
 2. `take_over` runs in the resumed process before anything else. It reopens in-memory files with the same
-   descriptors and offsets.
+   descriptors, offsets and locks, and pipes with their unread bytes.
 3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
+4. The number of a lost file stays reserved until its owner closes it. Native code would otherwise write to
+   the next file that is opened.
 """
 
 from __future__ import annotations
 
 import contextlib
+import errno
 import gc
 import io
+import json
 import os
 import stat
 import sys
@@ -23,10 +27,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn
 
 from wetware.guest import host
 from wetware.guest.loop import CONNECTION_LOST_MESSAGE
+from wetware.guest.runner import file_control, os_functions
 from wetware.guest.session import forget_host
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Collection
 
     from wetware.guest.loop import GuestLoop
 
@@ -34,6 +39,7 @@ __all__ = ["note", "take_over"]
 
 _MAX_DESCRIPTORS: Final = 1100
 """An upper bound on a process's file descriptors (`wasm/wasi2/file_tree.py`)."""
+_UNLINKED_PREFIX: Final = "/tmp/.open-"  # noqa: S108 - the host's name for an unlinked file
 _BUFFERS: Final = (io.BufferedReader, io.BufferedWriter, io.BufferedRandom)
 _SOCKET_CALLS: Final = (
     *("accept", "connect", "recv", "recv_into", "recvfrom", "send", "sendall", "sendto", "getpeername"),
@@ -48,35 +54,49 @@ class _File(NamedTuple):
     path: str
     flags: int
     offset: int
+    inode: int
+    lock: int
+    blocking: bool
 
 
 _files: Final[list[_File]] = []
 _lost: Final[dict[int, str]] = {}
 """The names of the resources that cannot be restored, by descriptor, for use in error messages."""
+_lost_files: Final[set[int]] = set()
+"""The descriptors of lost files, including those that are still reserved from an earlier snapshot."""
 
 
 def note() -> Collection[str]:
     """Record what is open, and return the names of the resources that cannot be restored."""
     _files.clear()
     _lost.clear()
-    own = {inode: (path, reads, writes) for inode, path, reads, writes in host.prepare_rest()}
+    _lost_files.clear()
+    host.prepare_rest()
     if not host.files() & ~host.FILES:
         return ()
     named = {each.fileno(): each for each in gc.get_objects() if type(each) is io.FileIO and not each.closed}
     for descriptor in range(3, _MAX_DESCRIPTORS):
         try:
             state = os.fstat(descriptor)
-        except OSError:
+        except OSError as error:
+            if error.errno == errno.ENXIO:
+                _lost_files.add(descriptor)
             continue
         object_ = named.get(descriptor)
-        if state.st_ino in own and not stat.S_ISSOCK(state.st_mode):
-            path, reads, writes = own[state.st_ino]
+        is_socket = stat.S_ISSOCK(state.st_mode)
+        if not is_socket and (found := json.loads(file_control.command(descriptor, "describe"))):
+            path, reads, writes, lock, blocking = found
             flags = os.O_RDWR if reads and writes else os.O_WRONLY if writes else os.O_RDONLY
-            if object_ is not None and "a" in object_.mode:
+            is_pipe = stat.S_ISFIFO(state.st_mode)
+            if is_pipe or (object_ is not None and "a" in object_.mode):
                 flags |= os.O_APPEND
-            _files.append(_File(descriptor, f"/{path}", flags, os.lseek(descriptor, 0, os.SEEK_CUR)))
+            offset = 0 if is_pipe else os.lseek(descriptor, 0, os.SEEK_CUR)
+            _files.append(_File(descriptor, f"/{path}", flags, offset, state.st_ino, lock, blocking))
+        elif is_socket:
+            _lost[descriptor] = "a connection"
         elif not stat.S_ISDIR(state.st_mode):
-            _lost[descriptor] = "a connection" if object_ is None else str(object_.name)
+            _lost[descriptor] = "a file in a granted directory" if object_ is None else str(object_.name)
+            _lost_files.add(descriptor)
     return _lost.values()
 
 
@@ -84,32 +104,83 @@ def take_over(loop: GuestLoop | None) -> None:
     """Reopen the resources that the snapshot refers to. Those that cannot be reopened fail on use."""
     host.disown()
     forget_host("this session was resumed in another process")
-    if _files or _lost:
-        lost = _lost | {file.descriptor: file.path for file in _reopen(_files)}
-        _invalidate(lost, gc.get_objects(), loop)
+    os_functions.restore_umask()
+    if _files or _lost or _lost_files:
+        spare, missing = _reopen(_files)
+        lost_files = _lost_files | {file.descriptor for file in missing}
+        for descriptor in spare - lost_files:
+            os.close(descriptor)
+        objects = gc.get_objects()
+        # If a newly granted directory has taken one of the numbers, closing a database could close that.
+        if lost_files and lost_files <= spare:
+            _close_lost_databases(objects, {file.inode for file in _files if file not in missing})
+        _invalidate(_lost | {file.descriptor: file.path for file in missing}, objects, loop)
 
 
-def _reopen(files: Iterable[_File]) -> list[_File]:
-    """Reopen files with their former descriptors, and return those that could not be reopened."""
-    missing, others = [], []
-    for file in files:
-        try:
-            descriptor = os.open(file.path, file.flags)
-            while descriptor < file.descriptor:  # dup returns the lowest free number
-                others.append(descriptor)
-                descriptor = os.dup(descriptor)
-            if descriptor != file.descriptor:
-                others.append(descriptor)
-                missing.append(file)
-            elif not file.flags & os.O_APPEND:
-                os.lseek(descriptor, file.offset, os.SEEK_SET)
-            if file.path.startswith("/tmp/.open-"):  # noqa: S108 - the host's name for an unlinked file
-                os.unlink(file.path)  # noqa: PTH108 - avoids importing pathlib
-        except OSError:
-            missing.append(file)
-    for descriptor in others:
-        os.close(descriptor)
-    return missing
+def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
+    """Reopen files with their former descriptors, and reserve the free numbers between them.
+
+    Returns:
+        The reserved numbers, and the files that could not be reopened.
+    """
+    wanted = {file.descriptor: file for file in files}
+    last, descriptor = max((*wanted, *_lost_files), default=0), 0
+    spare: set[int] = set()
+    while descriptor < last:
+        descriptor = file_control.open_special("lost")  # this takes the lowest free number
+        if (file := wanted.get(descriptor)) is not None:
+            os.close(descriptor)
+            if _try_reopen(file):
+                del wanted[descriptor]
+                continue
+            file_control.open_special("lost")
+        spare.add(descriptor)
+    for path in {file.path for file in files if file.path.startswith(_UNLINKED_PREFIX)}:
+        with contextlib.suppress(OSError):
+            os.unlink(path)  # noqa: PTH108 - avoids importing pathlib
+    return spare, list(wanted.values())
+
+
+def _try_reopen(file: _File) -> bool:
+    try:
+        descriptor = os.open(file.path, file.flags)
+    except OSError:
+        return False
+    if file.offset and not file.flags & os.O_APPEND:
+        os.lseek(descriptor, file.offset, os.SEEK_SET)
+    if not file.blocking:
+        os.set_blocking(descriptor, False)
+    if file.lock != file_control.UNLOCKED:
+        with contextlib.suppress(BlockingIOError):  # a duplicate of this descriptor has it already
+            file_control.command(descriptor, "flock", file.lock)
+    return True
+
+
+def _close_lost_databases(objects: list[Any], restored_inodes: set[int]) -> None:
+    """Close the SQLite connections whose files were not restored.
+
+    SQLite would still believe that it holds their locks. It would then keep new connections waiting, or let
+    them write without a lock.
+    """
+    module: Any = sys.modules.get("_sqlite3")
+    if module is None:
+        return
+    cursors = [each for each in objects if issubclass(type(each), module.Cursor)]
+    for connection in (each for each in objects if issubclass(type(each), module.Connection)):
+        with contextlib.suppress(module.Error):  # it is closed already
+            rows = module.Cursor(connection).execute("pragma database_list").fetchall()
+            if any(path and _inode_of(path) not in restored_inodes for _, _, path in rows):
+                for cursor in cursors:  # an unfinished query would keep the file open
+                    if cursor.connection is connection:
+                        cursor.close()
+                module.Connection.close(connection)
+
+
+def _inode_of(path: Any) -> int | None:
+    try:
+        return os.stat(path).st_ino  # noqa: PTH116 - avoids importing pathlib
+    except (OSError, TypeError):
+        return None
 
 
 # --- resources that cannot be restored

@@ -36,7 +36,7 @@ from wetware.guest import display, host, moving, threads
 from wetware.guest.interruption import Interruption
 from wetware.guest.plain_values import to_plain
 from wetware.guest.relay import RELAYS, Relay
-from wetware.guest.runner import preload
+from wetware.guest.runner import preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, open_output
 from wetware.guest.runner.report import report, restore_reserve
@@ -255,6 +255,7 @@ class _SnippetRunner:
         self._interruption.install()
         self._token = first["token"]
         os.environ.update(first["environment"])
+        time_zone.refresh()
         if first["renewed"]:
             random.seed(int.from_bytes(os.urandom(32)))
             preload.renew()

@@ -1,4 +1,4 @@
-"""Socket readiness for the guest's event loop."""
+"""Socket and pipe readiness for the guest's event loop."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ __all__ = ["Sockets"]
 
 
 class Sockets:
-    """The sockets that the loop waits for."""
+    """The sockets and pipes that the loop waits for."""
 
     def __init__(self) -> None:
         self._masks: dict[int, int] = {}
@@ -19,12 +19,12 @@ class Sockets:
         return bool(self._masks)
 
     def register(self, descriptor: int, events: int) -> None:
-        """Watch a socket for `selectors` events. Raises `ValueError` if the descriptor is not a socket."""
+        """Watch a socket or pipe for `selectors` events. Raises `ValueError` for other descriptors."""
         import os
         import select
         import stat
 
-        if not stat.S_ISSOCK(os.fstat(descriptor).st_mode):
+        if stat.S_IFMT(os.fstat(descriptor).st_mode) not in (stat.S_IFSOCK, stat.S_IFIFO):
             raise ValueError(f"descriptor {descriptor} cannot be waited for in a guest")
         if self._poll is None:
             self._poll = select.poll()

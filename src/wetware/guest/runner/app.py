@@ -149,6 +149,7 @@ from wetware.guest.runner import (  # noqa: E402
     os_functions,
     preload,
     time_format,
+    time_zone,
 )
 from wetware.guest.runner.adapted import ADAPTED, ADAPTED_STANDARD  # noqa: E402
 from wetware.guest.runner.ending import end_program  # noqa: E402
@@ -169,6 +170,7 @@ watch_warnings()
 key_derivation.install()
 os_functions.install()
 time_format.install()
+time_zone.install()
 SNAPSHOT_IMPORTER.adapted.update(os_functions.ADAPTED)
 SNAPSHOT_IMPORTER.adapted.update(ADAPTED_STANDARD)
 
@@ -356,6 +358,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         sys.argv = arguments
         if environment:
             os.environ.update(environment)
+            time_zone.refresh()
         # A web application must not run its `if __name__ == "__main__"` block. `multiprocessing` uses the
         # same module name for that purpose.
         module = ModuleType("__mp_main__" if serve else "__main__")

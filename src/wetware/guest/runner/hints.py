@@ -211,6 +211,14 @@ _REMOVED_STDLIB_MODULES = {
     *("spwd", "sunau", "telnetlib", "uu", "xdrlib"),
 }
 """Modules that were removed from the standard library. Index packages with these names are unrelated."""
+_SQLITE_HINTS = {
+    **dict.fromkeys(
+        (f"no such module: {name}" for name in ("fts3", "fts4", "fts5", "rtree")),
+        "SQLite has no full-text search or R-trees in a guest: use LIKE, GLOB or an ordinary index",
+    ),
+    "file is not a database": "a guest cannot open a database in WAL mode: if this is one, run "
+    "`PRAGMA journal_mode=DELETE` on it outside the sandbox",
+}
 _TOO_LARGE = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
@@ -418,6 +426,10 @@ def _database(error: BaseException, files: Collection[str]) -> str | None:
     return _for_audience(_NOT_WRITABLE_HINTS, files) if _NO_DATABASE.search(str(error)) else None
 
 
+def _database_feature(error: BaseException, _files: Collection[str]) -> str | None:
+    return _SQLITE_HINTS.get(str(error)) if type(error).__module__ == "sqlite3" else None
+
+
 def _no_file(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError):
         return None
@@ -445,7 +457,7 @@ def _no_file(error: BaseException, files: Collection[str]) -> str | None:
     if error.errno == errno.EROFS:
         exists = os.path.exists(name)  # noqa: PTH110 - avoids importing pathlib
         return _for_audience(_OWN_FILE if exists else _NOT_WRITABLE_HINTS, files)
-    if isinstance(error, PermissionError):
+    if isinstance(error, PermissionError) and "a guest has" not in str(error):
         return _for_audience(_READ_ONLY_HINTS, files)
     return None
 
@@ -487,6 +499,7 @@ _RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
     _input,
     _network,
     _database,
+    _database_feature,
     _no_file,
     _null_capability,
     _forgotten_await,

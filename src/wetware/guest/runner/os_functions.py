@@ -4,24 +4,36 @@ from __future__ import annotations
 
 import errno
 import importlib
+import operator
 import os
 import stat
 import sys
+import warnings
+from functools import partial
 from typing import Any, Final
 
 from wetware.guest import host
+from wetware.guest.runner.file_control import command, open_special
 
-__all__ = ["ADAPTED", "install"]
+__all__ = ["ADAPTED", "install", "restore_umask"]
 
 ITSELF: Final = "./."
 """The special path, relative to an open file, that makes the host reopen it (`wasi2/filesystem.py`)."""
 _BLOCK_BYTES: Final = 512
+_DEFAULT_UMASK: Final = 0o022
+_C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
+_wasi_open, _wasi_mkdir, _wasi_access, _wasi_set_blocking = os.open, os.mkdir, os.access, os.set_blocking
 
 
 def _duplicate(fd: int, /) -> int:
-    """Emulate `os.dup` for files. The new descriptor starts at the same offset, but does not share it."""
-    if not stat.S_ISREG(os.fstat(fd).st_mode):
-        raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files")
+    """Emulate `os.dup` for files and pipes. The new descriptor starts at the same offset, but has its own."""
+    mode = os.fstat(fd).st_mode
+    if stat.S_ISFIFO(mode):
+        new = _wasi_open(ITSELF, os.O_RDWR | os.O_APPEND, dir_fd=fd)
+        _wasi_set_blocking(new, os.get_blocking(fd))
+        return new
+    if not stat.S_ISREG(mode):
+        raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files and pipes")
     offset = os.lseek(fd, 0, os.SEEK_CUR)
     new = os.open(ITSELF, os.O_RDWR, dir_fd=fd)
     os.lseek(new, offset, os.SEEK_SET)
@@ -33,14 +45,80 @@ def _root_id() -> int:
     return 0
 
 
-_mask = 0o022
+def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
+    """Emulate `os.chown` for the only user. `tarfile` calls it for each member, because that user is root."""
+    os.stat(path, dir_fd=dir_fd, follow_symlinks=follow_symlinks)
+    if {uid, gid} - {0, -1}:
+        raise PermissionError(errno.EPERM, "a guest has only user 0 and group 0", path)
 
 
-def _umask(mask: int, /) -> int:
-    """Emulate `os.umask`. It has no effect, because permission bits are fixed (`libc_corrections.py`)."""
+# --- permission bits
+_mask = _DEFAULT_UMASK
+
+
+def umask(mask: int, /) -> int:
+    """Set the permission bits that new files lack, and return the previous ones."""
     global _mask
-    before, _mask = _mask, mask & 0o777
+    command("/", "umask", mask := operator.index(mask) & 0o777)
+    before, _mask = _mask, mask
     return before
+
+
+def restore_umask() -> None:
+    """Send the umask to the host of a resumed session."""
+    if _mask != _DEFAULT_UMASK:
+        umask(_mask)
+
+
+def chmod(path: Any, mode: int, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
+    """Change the permission bits of a file, given as a path or a descriptor."""
+    if not follow_symlinks and stat.S_ISLNK(os.lstat(path, dir_fd=dir_fd).st_mode):
+        raise NotImplementedError("chmod: follow_symlinks unavailable on this platform")
+    command(path, "chmod", operator.index(mode) & 0o7777, dir_fd=dir_fd)
+
+
+def _open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+    """Open a file, and return its descriptor. WASI's own function ignores `mode`."""
+    descriptor = _wasi_open(path, flags, mode, dir_fd=dir_fd)
+    if flags & os.O_CREAT and mode != 0o666:
+        command(descriptor, "created", mode & 0o7777)
+    return descriptor
+
+
+def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
+    """Create a directory. WASI's own function ignores `mode`."""
+    _wasi_mkdir(path, mode, dir_fd=dir_fd)
+    if mode != 0o777:
+        command(path, "created", mode & 0o1777, dir_fd=dir_fd)
+
+
+def access(path: Any, mode: int, *, dir_fd: int | None = None, **options: bool) -> bool:
+    """Return whether a file may be accessed. Even root can execute only files with an execute bit."""
+    if not _wasi_access(path, mode, dir_fd=dir_fd, **options):
+        return False
+    if not mode & os.X_OK:
+        return True
+    found = os.stat(path, dir_fd=dir_fd, follow_symlinks=options.get("follow_symlinks", True)).st_mode
+    return stat.S_ISDIR(found) or bool(found & 0o111)
+
+
+# --- pipes
+def pipe() -> tuple[int, int]:
+    """Create a pipe, and return its read end and its write end."""
+    # O_APPEND makes `lseek` check for a pipe (`wasm/component/libc_corrections.py`).
+    reader = open_special("pipe", os.O_RDONLY | os.O_APPEND)
+    try:
+        return reader, open_special("write-end", os.O_WRONLY | os.O_APPEND, reader)
+    except OSError:
+        os.close(reader)
+        raise
+
+
+def set_blocking(fd: int, blocking: bool, /) -> None:
+    """Set whether reading and writing wait. libc applies this only to sockets, so the host must be told."""
+    _wasi_set_blocking(fd, blocking)
+    if stat.S_ISFIFO(os.fstat(fd).st_mode):
+        command(fd, "blocking", bool(blocking))
 
 
 def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
@@ -65,7 +143,21 @@ def _default_user(module: Any) -> None:
     module.getuser = getuser
 
 
-ADAPTED: Final = {"getpass": _default_user}
+def _warn_about_locales(module: Any) -> None:
+    """Make `locale.setlocale` warn about a locale that libc accepts, but does not have."""
+    set_locale = module._setlocale  # noqa: SLF001 - the function that `setlocale` wraps
+
+    def setlocale(category: int, name: str | None = None, /) -> Any:
+        result = set_locale(category, name)
+        if name and category != module.LC_CTYPE and set(name.lower().split(";")) - _C_LOCALES:
+            message = f"a guest has only the C locale: numbers, dates and sorting will not follow {name!r}"
+            warnings.warn(f"{message}; the package babel has other locales", RuntimeWarning, stacklevel=3)
+        return result
+
+    module._setlocale = setlocale  # noqa: SLF001 - as above
+
+
+ADAPTED: Final = {"getpass": _default_user, "locale": _warn_about_locales}
 """Changes to standard modules that are applied when they are imported, by module name."""
 
 
@@ -75,6 +167,18 @@ def install() -> None:
     system.dup = _duplicate
     system.getuid = system.geteuid = system.getgid = system.getegid = _root_id
     system.statvfs = _statvfs
+    system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking
+    system.open, system.mkdir, system.access = _open, mkdir, access
+    system.chmod = system.fchmod = chmod
+    system.chown = system.fchown = chown
+    system.lchown = partial(chown, follow_symlinks=False)
+    # `shutil.rmtree` looks here to decide whether it can protect itself against symbolic links.
+    os.supports_dir_fd.update((_open, mkdir, access, chmod, chown))
+    os.supports_fd.update((chmod, chown))
+    for supported in (os.supports_effective_ids, os.supports_follow_symlinks):
+        supported.update([access] if _wasi_access in supported else [])
     if "shutil" in sys.modules:  # it defines `disk_usage` only if it finds `os.statvfs` at its import
         importlib.reload(sys.modules["shutil"])
-    system.umask = _umask
+    for name, adapt in ADAPTED.items():
+        if name in sys.modules:
+            adapt(sys.modules[name])

@@ -22,7 +22,10 @@ from wetware.guest.runner.hints import AWAIT_HINT, hint
 __all__ = ["report", "restore_reserve", "watch_warnings"]
 
 _IMPORTLIB_PREFIX = "<frozen importlib"
-_HIDDEN_FILES = "guest/interruption.py", "guest/moving.py"
+_HIDDEN_FILES = (
+    *("guest/interruption.py", "guest/moving.py"),
+    *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
+)
 """Modules of wetware that raise errors on behalf of a snippet."""
 _RESERVE_BYTES = 2 << 20
 """The size of the memory reserve. CPython needs half of it for one arena of small objects."""

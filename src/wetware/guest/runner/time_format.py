@@ -15,7 +15,7 @@ __all__ = ["install"]
 
 _strftime: Final = time.strftime
 _DIRECTIVE: Final = re.compile(r"%([-_0^#]*)([0-9]{0,4})[EO]?(.?)", re.DOTALL)
-_PORTABLE: Final = re.compile(r"(?:[^%]|%[aAbBcdDeFHIjmMpSTuUVwWxXyYzZ%])*+")
+_PORTABLE: Final = re.compile(r"(?:[^%]|%[aAbBcdDeFHIjmMpSTuUVwWxXyYz%])*+")
 """Formats that the C library handles as glibc does."""
 _TEXTS: Final = "aAbBcDFhnpPrRtTxXzZ%"
 _NUMBERS: Final = {
@@ -36,6 +36,10 @@ def _expand(moment: Any, match: re.Match[str]) -> str:
     if not letter or (letter not in _NUMBERS and letter not in _TEXTS):
         return match[0]  # glibc copies unknown directives
     text = _strftime(f"%{_SUBSTITUTES.get(letter, letter)}", moment)
+    if letter == "s":
+        text = str(int(time.mktime(moment)))
+    elif letter == "Z":  # libc prints only the names of its own zones
+        text = getattr(moment, "tm_zone", None) or ("" if moment[8] < 0 else time.tzname[moment[8] > 0])
     if letter in _NUMBERS:
         digit_count, fill = _NUMBERS[letter]
         text = str(int(text))

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import errno
 import os
+import sys
 from pathlib import Path
 from typing import Protocol
 
@@ -27,7 +28,7 @@ except ImportError:  # on WASI and Windows, `_FencingLock` replaces its locks
     _FLOCK = False
     _FULL_SYNC: int | None = None
 else:
-    _FLOCK = True
+    _FLOCK = sys.platform != "wasi"  # guests of earlier versions share the log, and know only `_Fence`
     _FULL_SYNC = getattr(fcntl, "F_FULLFSYNC", None)  # on macOS, fsync does not flush the drive's cache
 
 __all__ = ["File", "FileSystem", "Lock", "OsFileSystem"]

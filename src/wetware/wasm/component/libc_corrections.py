@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.types import FuncType
+from wetware.wasm.wasi2.file_control import MARKER, MODE_TAG
 
 if TYPE_CHECKING:
     from wetware.wasm.loading.binary import Buffer
@@ -55,18 +56,119 @@ NETWORK_PARAMETER_INDEX: Final = {
 """The host functions that take the network handle, with the position of that parameter."""
 HASH_AT: Final = "[method]descriptor.metadata-hash-at"
 """The host function that supplies `st_ino` for `stat`. Its second parameter says whether to follow links."""
-WRAPPED_FUNCTIONS: Final = frozenset({"lseek", "write", "stat", "lstat", "fstat", "fstatat"})
+HASH: Final = "[method]descriptor.metadata-hash"
+"""The same for `fstat`. The last parameter of both is the address of the result."""
+WRAPPED_FUNCTIONS: Final = frozenset(
+    {
+        *("lseek", "__wasilibc_tell", "read", "write", "close", "fcntl"),
+        *("stat", "lstat", "fstat", "fstatat", "localtime_r"),
+    }
+)
 LIBC_MODULE_NAMES: Final = frozenset({"env", "libc.so"})
 """The module names under which other modules import the library."""
 
 _APPEND: Final = 1
 _GET_FLAGS, _SET_FLAGS = 3, 4
+_GET_LOCK, _SET_LOCK = 12, 13
+_WOULD_BLOCK: Final = 6
+_INTERRUPTED: Final = 27
 _IO_ERROR: Final = 29
+_NOT_SEEKABLE: Final = 70
+_FIRST_PREOPEN: Final = 3
+_MAX_ZONE_BYTES: Final = 128
 _INVALID: Final = 28
 _CURRENT: Final = 1
 _NO_FOLLOW: Final = 1
 _MODE: Final = 24
 """The offset of `st_mode` in `struct stat`."""
+
+
+def _word(text: bytes) -> str:
+    """Return the constant that stores four characters."""
+    return f"(i32.const {int.from_bytes(text, 'little')})"
+
+
+_CONTROL: Final = f"""
+    ;; Commands for the host (`wasi2/file_control.py`). Each helper appends to one, and returns its new end.
+    (func $begin_command (param $at i32) (param $name i32) (result i32)
+      (memory.fill (local.get $at) (i32.const {ord(MARKER[0])}) (i32.const {len(MARKER)}))
+      (i32.store offset={len(MARKER)} (local.get $at) (local.get $name))
+      (i32.add (local.get $at) (i32.const {len(MARKER) + 4})))
+    (func $add_number (param $at i32) (param $number i64) (result i32)
+      (local $left i32) (local $digit i32)
+      (i32.store8 (local.get $at) (i32.const {ord(" ")}))
+      (local.set $left (i32.const 16))
+      (loop $digits
+        (local.set $digit (i32.and (i32.wrap_i64 (local.get $number)) (i32.const 15)))
+        (i32.store8 (i32.add (local.get $at) (local.get $left)) (i32.add (local.get $digit)
+          (select (i32.const {ord("0")}) (i32.const {ord("a") - 10})
+            (i32.lt_u (local.get $digit) (i32.const 10)))))
+        (local.set $number (i64.shr_u (local.get $number) (i64.const 4)))
+        (br_if $digits (local.tee $left (i32.sub (local.get $left) (i32.const 1)))))
+      (i32.store8 offset=17 (local.get $at) (i32.const 0))
+      (i32.add (local.get $at) (i32.const 17)))
+
+    ;; Range locks, for SQLite. `struct flock` has the kind at 0, `whence` at 2, start at 8 and length at 16.
+    (func (export "fcntl") (param $descriptor i32) (param $command i32) (param $more i32) (result i32)
+      (local $lock i32) (local $frame i32) (local $at i32) (local $tests i32) (local $failed i32)
+      (local.set $tests (i32.eq (local.get $command) (i32.const {_GET_LOCK})))
+      (if (i32.eqz (i32.or (local.get $tests) (i32.eq (local.get $command) (i32.const {_SET_LOCK})))) (then
+        (return (call $fcntl (local.get $descriptor) (local.get $command) (local.get $more)))))
+      (local.set $lock (i32.load (local.get $more)))
+      (if (i32.load16_u offset=2 (local.get $lock)) (then
+        (i32.store (call $errno) (i32.const {_INVALID}))
+        (return (i32.const -1))))
+      (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 352))))
+      (local.set $at (call $begin_command (i32.add (local.get $frame) (i32.const 16))
+        (select {_word(b"test")} {_word(b"lock")} (local.get $tests))))
+      (local.set $at (call $add_number (local.get $at) (i64.load16_u (local.get $lock))))
+      (local.set $at (call $add_number (local.get $at) (i64.load offset=8 (local.get $lock))))
+      (drop (call $add_number (local.get $at) (i64.load offset=16 (local.get $lock))))
+      (local.set $failed (i32.lt_s
+        (call $readlinkat (local.get $descriptor) (i32.add (local.get $frame) (i32.const 16))
+          (local.get $frame) (i32.const 16))
+        (i32.const 0)))
+      (if (i32.gt_u (local.get $tests) (local.get $failed)) (then
+        (i32.store16 (local.get $lock) (i32.sub (i32.load8_u (local.get $frame)) (i32.const {ord("0")})))))
+      (global.set $stack (i32.add (local.get $frame) (i32.const 352)))
+      (i32.sub (i32.const 0) (local.get $failed)))
+
+    ;; libc ignores `TZ`. The host replies "OFFSET IS_DST NAME" into the buffer `$zone`, which outlives the
+    ;; call because `tm_zone` points into it. `struct tm` has `tm_isdst` at 32, and then offset and name.
+    (global $zone (mut i32) (i32.const 0))
+    (func (export "localtime_r") (param $time i32) (param $tm i32) (result i32)
+      (local $frame i32) (local $name i32) (local $at i32) (local $size i32) (local $offset i32)
+      (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 448))))
+      (block $done
+        (block $utc
+          (i32.store (local.get $frame) {_word(b"TZ")})
+          (br_if $utc (i32.eqz (local.tee $name (call $getenv (local.get $frame)))))
+          (br_if $utc (i32.gt_u (call $strlen (local.get $name)) (i32.const {_MAX_ZONE_BYTES})))
+          (if (i32.eqz (global.get $zone)) (then (global.set $zone (call $malloc (i32.const 64)))))
+          (br_if $utc (i32.eqz (global.get $zone)))
+          (i32.store8 offset=16 (local.get $frame) (i32.const {ord("/")}))
+          (local.set $at (call $add_number
+            (call $begin_command (i32.add (local.get $frame) (i32.const 17)) {_word(b"zone")})
+            (i64.load (local.get $time))))
+          (i32.store8 (local.get $at) (i32.const {ord(" ")}))
+          (drop (call $strcpy (i32.add (local.get $at) (i32.const 1)) (local.get $name)))
+          (local.set $size
+            (call $readlink (i32.add (local.get $frame) (i32.const 16)) (global.get $zone) (i32.const 63)))
+          (br_if $utc (i32.lt_s (local.get $size) (i32.const 0)))
+          (i32.store8 (i32.add (global.get $zone) (local.get $size)) (i32.const 0))
+          (local.set $offset (call $strtol (global.get $zone) (local.get $frame) (i32.const 10)))
+          (local.set $at (i32.load (local.get $frame)))
+          (i64.store (local.get $frame)
+            (i64.add (i64.load (local.get $time)) (i64.extend_i32_s (local.get $offset))))
+          (br_if $done (i32.eqz (local.tee $tm (call $gmtime_r (local.get $frame) (local.get $tm)))))
+          (i32.store offset=32 (local.get $tm)
+            (i32.eq (i32.load8_u offset=1 (local.get $at)) (i32.const {ord("1")})))
+          (i32.store offset=36 (local.get $tm) (local.get $offset))
+          (i32.store offset=40 (local.get $tm) (i32.add (local.get $at) (i32.const 3)))
+          (br $done))
+        (local.set $tm (call $localtime_r (local.get $time) (local.get $tm))))
+      (global.set $stack (i32.add (local.get $frame) (i32.const 448)))
+      (local.get $tm))"""
 
 _MODULE: Final = f"""
     (import "env" "memory" (memory 0))
@@ -81,31 +183,54 @@ _MODULE: Final = f"""
     (import "libc" "lstat" (func $lstat (param i32 i32) (result i32)))
     (import "libc" "fstat" (func $fstat (param i32 i32) (result i32)))
     (import "libc" "fstatat" (func $fstatat (param i32 i32 i32 i32) (result i32)))
+    (import "libc" "read" (func $read (param i32 i32 i32) (result i32)))
+    (import "libc" "close" (func $close (param i32) (result i32)))
+    (import "libc" "readlink" (func $readlink (param i32 i32 i32) (result i32)))
+    (import "libc" "readlinkat" (func $readlinkat (param i32 i32 i32 i32) (result i32)))
+    (import "libc" "localtime_r" (func $localtime_r (param i32 i32) (result i32)))
+    (import "libc" "gmtime_r" (func $gmtime_r (param i32 i32) (result i32)))
+    (import "libc" "getenv" (func $getenv (param i32) (result i32)))
+    (import "libc" "malloc" (func $malloc (param i32) (result i32)))
+    (import "libc" "strlen" (func $strlen (param i32) (result i32)))
+    (import "libc" "strcpy" (func $strcpy (param i32 i32) (result i32)))
+    (import "libc" "strtol" (func $strtol (param i32 i32 i32) (result i32)))
     (global $disowning (mut i32) (i32.const 0))
 
     ;; `stat` asks for the inode of a link, not of its target. Then `samefile` would be false for the two,
     ;; and `shutil.copy(link, target)` would empty the file.
     (global $following (mut i32) (i32.const 0))
 
-    ;; WASI has no permission bits. Without the usual ones, archives would have members that cannot be read.
+    ;; WASI has no permission bits. The host puts them into the half of a file's hash that libc ignores.
+    (global $permissions (mut i32) (i32.const -1))
+    (func $note_permissions (param $result i32)
+      (global.set $permissions (select (i32.load offset=16 (local.get $result)) (i32.const -1)
+        (i32.and (i32.eqz (i32.load8_u (local.get $result)))
+          (i32.eq (i32.load offset=20 (local.get $result)) (i32.const {MODE_TAG}))))))
+
+    ;; If they are unknown, use the usual ones. Otherwise archives would have members that cannot be read.
     (func $with_mode (param $failed i32) (param $found i32) (result i32)
-      (local $mode i32) (local $type i32)
+      (local $mode i32) (local $type i32) (local $known i32)
+      (local.set $known (global.get $permissions))
+      (global.set $permissions (i32.const -1))
       (global.set $following (i32.const 0))
       (if (i32.eqz (local.get $failed)) (then
         (local.set $mode (i32.load offset={_MODE} (local.get $found)))
         (local.set $type (i32.and (local.get $mode) (i32.const {0o170000})))
         (i32.store offset={_MODE} (local.get $found) (i32.or (local.get $mode)
-          (select (i32.const {0o755})
-            (select (i32.const {0o777}) (i32.const {0o644})
-              (i32.eq (local.get $type) (i32.const {stat.S_IFLNK})))
-            (i32.eq (local.get $type) (i32.const {stat.S_IFDIR})))))))
+          (select (local.get $known)
+            (select (i32.const {0o755})
+              (select (i32.const {0o777}) (i32.const {0o644})
+                (i32.eq (local.get $type) (i32.const {stat.S_IFLNK})))
+              (i32.eq (local.get $type) (i32.const {stat.S_IFDIR})))
+            (i32.ge_s (local.get $known) (i32.const 0)))))))
       (local.get $failed))
     (func (export "stat") (param i32 i32) (result i32)
       (global.set $following (i32.const 1))
       (call $with_mode (call $stat (local.get 0) (local.get 1)) (local.get 1)))
     (func (export "lstat") (param i32 i32) (result i32)
       (call $with_mode (call $lstat (local.get 0) (local.get 1)) (local.get 1)))
-    (func (export "fstat") (param i32 i32) (result i32)
+    (func $fstat_with_mode (export "fstat") (param i32 i32) (result i32)
+      (global.set $permissions (i32.const -1))  ;; sockets and standard streams have no hash
       (call $with_mode (call $fstat (local.get 0) (local.get 1)) (local.get 1)))
     (func (export "fstatat") (param i32 i32 i32 i32) (result i32)
       (global.set $following (i32.eqz (i32.and (local.get 3) (i32.const {_NO_FOLLOW}))))
@@ -124,29 +249,72 @@ _MODULE: Final = f"""
       (drop (call $fcntl (local.get $descriptor) (i32.const {_SET_FLAGS}) (global.get $stack)))
       (global.set $stack (i32.add (global.get $stack) (i32.const 16))))
 
-    ;; libc first seeks to the end of a file in append mode, so querying the position would change it
-    (func (export "lseek") (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
+    (func $is_pipe (param $descriptor i32) (result i32)
+      (local $found i32)
+      (global.set $stack (local.tee $found (i32.sub (global.get $stack) (i32.const 160))))
+      (i32.store offset={_MODE} (local.get $found) (i32.const 0))
+      (drop (call $fstat_with_mode (local.get $descriptor) (local.get $found)))
+      (global.set $stack (i32.add (local.get $found) (i32.const 160)))
+      (i32.eq (i32.and (i32.load offset={_MODE} (local.get $found)) (i32.const {0o170000}))
+        (i32.const {stat.S_IFIFO})))
+
+    ;; libc first seeks to the end of a file in append mode, so querying the position would change it.
+    ;; Pipes are opened in that mode, so that other files need no test for being one.
+    ;; libc's header turns `lseek(descriptor, 0, SEEK_CUR)` into `__wasilibc_tell`.
+    (func (export "__wasilibc_tell") (param $descriptor i32) (result i64)
+      (call $seek (local.get $descriptor) (i64.const 0) (i32.const {_CURRENT})))
+    (func $seek (export "lseek") (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
       (local $flags i32) (local $at i64)
       (if (i32.eq (local.get $from) (i32.const {_CURRENT})) (then
         (local.set $flags (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0)))
         (if (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
               (i32.and (local.get $flags) (i32.const {_APPEND}))) (then
+          (if (call $is_pipe (local.get $descriptor)) (then
+            (i32.store (call $errno) (i32.const {_NOT_SEEKABLE}))
+            (return (i64.const -1))))
           (call $set_flags (local.get $descriptor) (i32.xor (local.get $flags) (i32.const {_APPEND})))
           (local.set $at (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
           (call $set_flags (local.get $descriptor) (local.get $flags))
           (return (local.get $at))))))
       (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
 
-    ;; libc reports every write error as EIO; a call of fsync reveals the real error
-    (func (export "write") (param $descriptor i32) (param $from i32) (param $size i32) (result i32)
-      (local $written i32)
-      (local.set $written (call $write (local.get $descriptor) (local.get $from) (local.get $size)))
-      (if (i32.and (i32.lt_s (local.get $written) (i32.const 0))
-            (i32.eq (i32.load (call $errno)) (i32.const {_IO_ERROR}))) (then
+    ;; libc reports every error of a stream as EIO; a call of fsync reveals the real error
+    (func $reveal_error (param $descriptor i32)
+      (if (i32.eq (i32.load (call $errno)) (i32.const {_IO_ERROR})) (then
         (if (call $fsync (local.get $descriptor)) (then
           (if (i32.eq (i32.load (call $errno)) (i32.const {_INVALID})) (then  ;; it is not a file
-            (i32.store (call $errno) (i32.const {_IO_ERROR}))))))))
-      (local.get $written))"""
+            (i32.store (call $errno) (i32.const {_IO_ERROR})))))))))
+    (func (export "read") (param $descriptor i32) (param $to i32) (param $size i32) (result i32)
+      (local.set $size (call $read (local.get $descriptor) (local.get $to) (local.get $size)))
+      (if (i32.lt_s (local.get $size) (i32.const 0)) (then (call $reveal_error (local.get $descriptor))))
+      (local.get $size))
+
+    ;; libc writes at most 64 KiB. Linux writes everything, so many programs ignore what `os.write` returns.
+    (func (export "write") (param $descriptor i32) (param $from i32) (param $size i32) (result i32)
+      (local $written i32) (local $total i32)
+      (loop $more
+        (local.set $written (call $write (local.get $descriptor)
+          (i32.add (local.get $from) (local.get $total)) (i32.sub (local.get $size) (local.get $total))))
+        (if (i32.lt_s (local.get $written) (i32.const 0)) (then
+          (call $reveal_error (local.get $descriptor))
+          ;; The caller retries after these two errors, and must not write the same bytes again.
+          (return (select (local.get $total) (i32.const -1)
+            (i32.and (i32.ne (local.get $total) (i32.const 0))
+              (i32.or (i32.eq (i32.load (call $errno)) (i32.const {_WOULD_BLOCK}))
+                (i32.eq (i32.load (call $errno)) (i32.const {_INTERRUPTED}))))))))
+        (local.set $total (i32.add (local.get $total) (local.get $written)))
+        (br_if $more (i32.and (i32.ne (local.get $written) (i32.const 0))
+          (i32.lt_u (local.get $total) (local.get $size)))))
+      (local.get $total))
+
+    ;; The host closes a dropped resource at the next call. Make one, or a closed file could keep its locks.
+    (func (export "close") (param $descriptor i32) (result i32)
+      (local $before i32)
+      (if (call $close (local.get $descriptor)) (then (return (i32.const -1))))
+      (local.set $before (i32.load (call $errno)))
+      (drop (call $fcntl (i32.const {_FIRST_PREOPEN}) (i32.const {_GET_FLAGS}) (i32.const 0)))
+      (i32.store (call $errno) (local.get $before))
+      (i32.const 0))"""
 
 _OWN_NETWORK: Final = f"""
     (global $own_network (export "{OWN_NETWORK_GLOBAL}") (mut i32) (i32.const -1))
@@ -181,12 +349,14 @@ def corrections(libc: Buffer) -> str:
         if each.name == HASH_AT:
             given[1] = f"(i32.or {given[1]} (global.get $following))"
         call = f"(call $host{number} {' '.join(given)})"
+        if each.name in (HASH, HASH_AT):
+            call += f" (call $note_permissions {given[-1]})"
         if each.name.startswith(DROP):
             call = f"(if (i32.eqz (global.get $disowning)) (then {call}))"
         functions.append(f'(func (export "{each.name}") {kind} {call})')
-    return f"(module {' '.join(imports)} {_MODULE} {' '.join(functions)})"
+    return f"(module {' '.join(imports)} {_MODULE} {_CONTROL} {' '.join(functions)})"
 
 
 def is_corrected(name: str) -> bool:
     """Return whether a function that the library imports goes through a wrapper."""
-    return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name == HASH_AT
+    return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name in (HASH, HASH_AT)

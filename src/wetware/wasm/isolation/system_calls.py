@@ -94,6 +94,8 @@ _FILE_SYSCALLS: Final = {
     "pwritev": (296, 70),
     "preadv2": (327, 286),
     "pwritev2": (328, 287),  # wasmtime uses it to append
+    "flock": (73, 32),
+    "fchmod": (91, 52),  # not `fchmodat`: Landlock does not restrict it, so it would reach every file
     "faccessat": (269, 48),
     "faccessat2": (439, 439),
 }
@@ -116,6 +118,7 @@ _ARGUMENTS: Final = (16, 24, 32)  # their lower halves
 _PROT_EXEC: Final = 4
 _CLONE_THREAD: Final = 0x10000
 _F_SETFL: Final = 4
+_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
 _F_DUPFD_CLOEXEC: Final = 1030
 _SECCOMP: Final = (317, 277)
 _SECCOMP_SET_MODE_FILTER: Final = 1
@@ -135,6 +138,8 @@ def filter_program(machine: str, pid: int, *, files: bool) -> bytes:
             (_FCNTL,),
             [
                 (_LOAD, 0, 0, _ARGUMENTS[1]),
+                (_EQUAL, 3, 0, _F_OFD_GETLK),
+                (_EQUAL, 2, 0, _F_OFD_SETLK),
                 (_EQUAL, 1, 0, _F_DUPFD_CLOEXEC),
                 (_GREATER, 1, 0, _F_SETFL),
                 allow,

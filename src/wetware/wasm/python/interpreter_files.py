@@ -36,6 +36,7 @@ from wetware.wasm.python import data_package
 from wetware.wasm.python.c_stack import with_growing_stack
 from wetware.wasm.python.immortal import make_immortal
 from wetware.wasm.python.landmarks import Landmarks, find_gil, find_landmarks
+from wetware.wasm.python.sqlite_locks import use_posix_locks
 from wetware.wasm.written_pages import HeldFile
 
 if TYPE_CHECKING:
@@ -99,6 +100,7 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
     if landmarks is None:
         raise BrokenError("componentize-py has built a Python whose memory is laid out in an unknown way")
     make_immortal(content)
+    use_posix_locks(content)
     shared = Shared()
     fused = fuse(code, shared, GilLayout(*find_gil(content)))
     source = number_handles(quicken(with_growing_stack(fused)))

@@ -69,6 +69,7 @@ MAX_RUNS: Final = 1 << 18
 MAX_SAVED: Final = 100_000
 """The maximum number of files in a session."""
 _MAX_NUMBER: Final = 1 << 62
+_MAX_MODE: Final = 0o177777
 
 PlacedPages = tuple[int, int, int, int]
 """A run of pages, as (first page in memory, page count, pages file number, first page in file)."""
@@ -86,7 +87,7 @@ class Description:
         name: The name of its program (argument 0).
         memory: The size of its memory in bytes.
         pages: The location of the pages that differ from the interpreter's image, sorted by offset.
-        files: Its files. In the JSON, each content is replaced by its size.
+        files: Its files. In the JSON, each content is replaced by its size, and the modes are separate.
         clock: Its monotonic clock, in nanoseconds.
         cpu_ns: The CPU time that it has used, in nanoseconds.
         limits: Its limits.
@@ -110,6 +111,7 @@ def pages_file(number: int) -> str:
 
 def encode(description: Description) -> bytes:
     """Encode a description as `session.json`."""
+    modes = {each.path: each.mode for each in description.files if each.mode is not None}
     return json.dumps(
         {
             "version": VERSION,
@@ -118,6 +120,7 @@ def encode(description: Description) -> bytes:
             "memory": description.memory,
             "pages": [list(run) for run in description.pages],
             "files": [_file(each) for each in description.files],
+            **({"modes": modes} if modes else {}),
             "clock": description.clock,
             "cpu_ns": description.cpu_ns,
             "limits": {
@@ -165,7 +168,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
             name=_text(found["name"]),
             memory=memory,
             pages=_pages(found["pages"], memory, sizes),
-            files=_files(found["files"], files),
+            files=_files(found["files"], found.get("modes", {}), files),
             clock=_number(found["clock"]),
             cpu_ns=_number(found["cpu_ns"]),
             limits=_limits(found["limits"]),
@@ -206,7 +209,7 @@ def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPage
     return pages
 
 
-def _files(found: Any, content: bytes) -> list[Saved]:
+def _files(found: Any, modes: Any, content: bytes) -> list[Saved]:
     if len(found) > MAX_SAVED:
         raise ValueError("too many files")
     files, at = [], 0
@@ -218,7 +221,8 @@ def _files(found: Any, content: bytes) -> list[Saved]:
         if isinstance(inside, bytes):
             size = _number(what, len(content) - at)
             inside, at = content[at : at + size], at + size
-        files.append(Saved(path, _number(inode), _number(modified), inside))
+        mode = _number(modes[path], _MAX_MODE) if path in modes else None
+        files.append(Saved(path, _number(inode), _number(modified), inside, mode))
     if at != len(content) or at > MAX_CONTENT:
         raise ValueError("the total size of the files is wrong or too large")
     _check_paths(files)

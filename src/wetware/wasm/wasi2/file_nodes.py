@@ -7,22 +7,30 @@ from __future__ import annotations
 
 import contextlib
 import os
+import stat
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi2.file_store import Stat
+from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, UNLOCKED, Stat
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "Saved", "Space", "folder_of", "time_zones"]
+__all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "OpenFile", "Saved", "Space", "folder_of", "time_zones"]
 
 _DEVICE: Final = 1 << 40
 """The device number of all in-memory files. No real disk has this number."""
 MODIFIED: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
+_DEFAULT_MODES: Final = {
+    abi.FILETYPE_REGULAR: 0o644,
+    abi.FILETYPE_DIRECTORY: 0o755,
+    abi.FILETYPE_SYMBOLIC_LINK: 0o777,
+    abi.FILETYPE_CHARACTER_DEVICE: 0o666,
+    FILETYPE_FIFO: 0o600,
+}
 
 
 class Saved(NamedTuple):
@@ -33,12 +41,14 @@ class Saved(NamedTuple):
         inode: The inode number.
         modified: The modification time in nanoseconds.
         content: The bytes of a file, the target of a symbolic link as text, or None for a folder.
+        mode: The permission bits, with `S_IFIFO` for a pipe; None if they are the default.
     """
 
     path: str
     inode: int
     modified: int
     content: bytes | str | None
+    mode: int | None = None
 
 
 class Space:
@@ -58,12 +68,13 @@ class Space:
 
 
 class Node:
-    """A file, folder, symbolic link or device.
+    """A file, folder, symbolic link, pipe or device.
 
     Attributes:
         kind: The preview 1 file type.
-        content: A file's bytes, a folder's nodes by name, a link's target, or for a device a function that
-            returns a given number of bytes.
+        content: A file's or pipe's bytes, a folder's nodes by name, a link's target, or for a device a
+            function that returns a given number of bytes.
+        mode: The permission bits. They restrict nothing, because a guest is root.
         packed: A program file's content in the engine's form until the first access, then None.
         names: The number of hard links.
         users: The number of open descriptors.
@@ -71,8 +82,8 @@ class Node:
     """
 
     __slots__ = (
-        *("accessed", "changed", "content", "inode", "kind", "modified", "names", "packed", "space", "users"),
-        "version",
+        *("accessed", "changed", "content", "inode", "kind", "mode", "modified", "names", "packed", "space"),
+        *("users", "version"),
     )
 
     def __init__(self, space: Space, inode: int, kind: int, content: Any, moment: int) -> None:
@@ -80,6 +91,7 @@ class Node:
         self.inode = inode
         self.kind = kind
         self.content = content
+        self.mode = _DEFAULT_MODES[kind]
         self.packed: bytes | None = None
         self.names = 1
         self.users = 0
@@ -103,12 +115,48 @@ class Node:
 
     def stat(self) -> Stat:
         times = self.accessed, self.modified, self.changed
-        return Stat((_DEVICE, self.inode, self.kind, self.names, self.size, *times))
+        return Stat((_DEVICE, self.inode, self.kind, self.names, self.size, *times, self.mode))
+
+    def saved(self, path: str) -> Saved:
+        """Return the node's entry in a snapshot."""
+        is_link = self.kind == abi.FILETYPE_SYMBOLIC_LINK
+        content = None if self.is_folder else self.content if is_link else bytes(self.content)
+        mode = None if self.mode == _DEFAULT_MODES[self.kind] else self.mode
+        if self.kind == FILETYPE_FIFO:
+            mode = self.mode | stat.S_IFIFO
+        return Saved(path, self.inode, self.modified, content, mode)
 
     def touch(self) -> None:
         """Record that the content was modified now."""
         self.modified = self.changed = time.time_ns()
         self.version += 1
+
+
+class OpenFile:
+    """An open file or folder, with its ancestors and the rights of its descriptor.
+
+    Attributes:
+        created: Whether opening it created the file.
+        lock: The kind of its `flock` lock.
+    """
+
+    __slots__ = ("above", "created", "lock", "node", "reads", "writes")
+
+    def __init__(
+        self,
+        node: Node,
+        above: list[Node],
+        *,
+        reads: bool = True,
+        writes: bool = False,
+        created: bool = False,
+    ) -> None:
+        self.node = node
+        self.above = above
+        self.reads = reads
+        self.writes = writes
+        self.created = created
+        self.lock = UNLOCKED
 
 
 def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:

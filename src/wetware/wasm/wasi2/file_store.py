@@ -28,23 +28,33 @@ from wetware.wasm.component.bytes_as_text import reader, writer
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import WINDOW
+from wetware.wasm.wasi2.file_types import (
+    DEFAULT_UMASK,
+    ENOLCK,
+    MAX_PATH,
+    TRANSFER,
+    UNLOCKED,
+    WRITE_LOCK,
+    FileError,
+    Stat,
+)
+from wetware.wasm.wasi2.host_files import HostFiles
 from wetware.wasm.wasi2.quick_stat import QuickStat
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
+    from collections.abc import Callable, Iterator, Sequence
 
     from wetware.wasm.caller import Caller
-    from wetware.wasm.wasi.setup import WasiSetup
+    from wetware.wasm.wasi.setup import Directory, WasiSetup
 
-__all__ = ["TRANSFER", "FileError", "FileStore", "FileStores", "Stat"]
-
-TRANSFER: Final = 256 * 1024
-MAX_PATH: Final = 4096
+__all__ = ["FileStore", "FileStores"]
 
 _LOCK: Final = ".lock"
 _MAX_LOCKS: Final = 1024
 _SQLITE_MAGIC: Final = b"SQLite format 3\0"
+_SQLITE_LOCK_BYTES: Final = 1 << 30, 512
+"""The start and length of the range that SQLite locks."""
+_CREATE: Final = 1
 _FIRST_DIRECTORY_FD: Final = 3  # the descriptor of the first granted directory
 _OUT: Final = 0  # results, up to 64 bytes
 _PATH: Final = 4096
@@ -85,66 +95,6 @@ _ARGUMENTS: Final = {
     }.items()
 }
 """The layout of each function's parameters, as an array of `wasmtime_val_raw_t`."""
-
-# errno of preview 1 -> error code of wasi:filesystem
-_CODES: Final = {
-    2: "access",
-    6: "would-block",
-    7: "already",
-    8: "bad-descriptor",
-    10: "busy",
-    16: "deadlock",
-    19: "quota",
-    20: "exist",
-    22: "file-too-large",
-    25: "illegal-byte-sequence",
-    26: "in-progress",
-    27: "interrupted",
-    28: "invalid",
-    29: "io",
-    31: "is-directory",
-    32: "loop",
-    33: "insufficient-memory",
-    34: "too-many-links",
-    35: "message-size",
-    37: "name-too-long",
-    43: "no-device",
-    44: "no-entry",
-    46: "no-lock",
-    48: "insufficient-memory",
-    51: "insufficient-space",
-    54: "not-directory",
-    55: "not-empty",
-    56: "not-recoverable",
-    59: "no-tty",
-    60: "no-such-device",
-    61: "overflow",
-    63: "not-permitted",
-    64: "pipe",
-    69: "read-only",
-    70: "invalid-seek",
-    74: "text-file-busy",
-    75: "cross-device",
-    76: "not-permitted",
-}
-
-
-class FileError(OSError):
-    """A failed file operation. `code` is its `wasi:filesystem` error code."""
-
-    def __init__(self, errno: int) -> None:
-        self.code = _CODES.get(errno, "unsupported")
-        super().__init__(0, self.code)
-
-
-class Stat:
-    """The metadata of a file: device, inode, preview 1 type, link count, size, and times in nanoseconds."""
-
-    __slots__ = ("accessed", "changed", "device", "filetype", "links", "modified", "number", "size")
-
-    def __init__(self, fields: tuple[Any, ...]) -> None:
-        self.device, self.number, self.filetype, self.links, *rest = fields
-        self.size, self.accessed, self.modified, self.changed = rest
 
 
 def _wrappers() -> bytes:
@@ -220,8 +170,7 @@ class FileStores:
             capi.check(error)
             if trap.value:
                 raise InternalError(f"wasmtime: {capi.take_trap(trap.value)[1]}")
-            places = [directory.host for directory in setup.directories]
-            return FileStore(store, context, instance, caller.limits.descriptors, places)
+            return FileStore(store, context, instance, caller.limits.descriptors, setup.directories)
         except BaseException:
             capi.store_delete(store)
             raise
@@ -232,16 +181,20 @@ class FileStore:
 
     Attributes:
         roots: The descriptors of the granted directories, in order.
+        folders: The other descriptors that are directories.
         refused: The number of opens that failed because of the descriptor limit.
+        umask: The permission bits that new files lack, besides those in the node's own umask.
     """
 
     __slots__ = (
         "_at",
         "_base",
         "_context",
+        "_created",
         "_exports",
         "_free",
         "_functions",
+        "_host",
         "_inodes_verified",
         "_last_stat",
         "_locks",
@@ -249,9 +202,12 @@ class FileStore:
         "_quick",
         "_store",
         "_trap",
+        "_uses_lock_directories",
         "_values",
+        "folders",
         "refused",
         "roots",
+        "umask",
     )
 
     def __init__(
@@ -260,17 +216,22 @@ class FileStore:
         context: int,
         instance: ctypes.Array[ctypes.c_char],
         limit: int,
-        directories: list[Path],
+        directories: Sequence[Directory],
     ) -> None:
         self._store = store
         self._context = context
         self._free = limit - _FIRST_DIRECTORY_FD - len(directories)
-        self._quick: QuickStat | None = QuickStat(directories)
+        self._quick: QuickStat | None = QuickStat([directory.host for directory in directories])
         self._inodes_verified = False
         self._paths: dict[int, tuple[int, str]] = {}  # of open files: directory and path
-        self._locks: set[tuple[int, str]] = set()  # SQLite's lock directories that this process holds
+        self._locks: dict[tuple[int, str], int] = {}  # SQLite's lock directories, and their databases
+        self._uses_lock_directories = True
+        self._created: set[int] = set()  # the descriptors whose `open` created the file
+        self.umask = DEFAULT_UMASK
+        self.folders: set[int] = set()
         self.refused = 0
         self.roots = range(_FIRST_DIRECTORY_FD, _FIRST_DIRECTORY_FD + len(directories))
+        self._host = HostFiles(dict(zip(self.roots, directories, strict=True)))
         self._values = ctypes.create_string_buffer(16 * 9)
         self._at = ctypes.addressof(self._values)
         self._trap = ctypes.c_size_t()
@@ -319,10 +280,11 @@ class FileStore:
         if self._free <= 0:
             self.refused += 1
             raise FileError(abi.EMFILE)
+        creates, kind = False, abi.FILETYPE_REGULAR
         try:
             kind = self.stat_at(directory, lookup, path).filetype
         except FileError:
-            pass  # `path_open` reports the error, or creates the file
+            creates = bool(flags & _CREATE)  # otherwise `path_open` reports the error
         else:
             allowed = (abi.FILETYPE_DIRECTORY, abi.FILETYPE_REGULAR, abi.FILETYPE_SYMBOLIC_LINK)
             if kind not in allowed:
@@ -332,12 +294,22 @@ class FileStore:
         self._free -= 1
         number = self._number()
         self._paths[number] = directory, path
+        self._host.open(number, directory, path, write=write)
+        if kind == abi.FILETYPE_DIRECTORY:
+            self.folders.add(number)
+        if creates:
+            self._created.add(number)
+            if self.umask != DEFAULT_UMASK:
+                self.set_creation_mode(number, 0o666)
         return number
 
-    def close(self, descriptor: int) -> None:
+    def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
         if descriptor not in self.roots:
             self._free += 1
             self._paths.pop(descriptor, None)
+            self._created.discard(descriptor)
+            self.folders.discard(descriptor)
+            self._host.close(descriptor, keep_locks=keep_locks)
             self._call("fd_close", descriptor)
 
     def stat(self, descriptor: int) -> Stat:
@@ -363,9 +335,12 @@ class FileStore:
         return self._read_stat_result(directory, lookup, path)
 
     def _read_stat_result(self, descriptor: int, lookup: int, path: str | None) -> Stat:
-        return self._cache_stat(
-            Stat(_STAT.unpack(ctypes.string_at(self._base + _OUT, 64))), descriptor, lookup, path
-        )
+        fields = _STAT.unpack(ctypes.string_at(self._base + _OUT, 64))
+        if path is None:
+            mode = self._host.verify(descriptor, fields[1])
+        else:
+            mode = self._host.mode_at(descriptor, path, fields[1], follow=bool(lookup))
+        return self._cache_stat(Stat((*fields, mode)), descriptor, lookup, path)
 
     def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
         """Cache a file's metadata for `identity`. `lookup` is None if the file is not a followed link."""
@@ -431,6 +406,61 @@ class FileStore:
     def set_times(self, descriptor: int, accessed: int, modified: int, flags: int) -> None:
         self._call("fd_filestat_set_times", descriptor, accessed, modified, flags)
 
+    # --- modes and locks (`host_files.py`) ---
+    def _host_file(self, descriptor: int, errno: int) -> HostFiles:
+        """Return the second descriptors, or raise `FileError` with `errno` if this file has none."""
+        if not self._host.is_verified(descriptor) and self.stat(descriptor).mode is None:
+            raise FileError(errno)
+        self._last_stat = None
+        return self._host
+
+    @contextlib.contextmanager
+    def _opened(self, directory: int, path: str | None) -> Iterator[int]:
+        """Open the file at a path for the duration of one call. Without a path, yield `directory` itself."""
+        if path is None:
+            yield directory
+            return
+        self._free += 1  # it does not count against the guest's limit
+        try:
+            descriptor = self.open(directory, 1, path, 0, read=True, write=False)
+            try:
+                yield descriptor
+            finally:
+                self.close(descriptor, keep_locks=True)
+        finally:
+            self._free -= 1
+
+    def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
+        """Change the permission bits of an open file, or of the file at a path below it."""
+        with self._opened(descriptor, path) as file:
+            self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
+
+    def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
+        """Apply the mode given to `open` if that created the file, or to `mkdir` if a path is given."""
+        if path is None and descriptor not in self._created:
+            return
+        # As on Linux, creating a file succeeds on a file system without permission bits.
+        with contextlib.suppress(FileError), self._opened(descriptor, path) as file:
+            allowed = self.stat(file).mode or 0  # what the node's umask left of 666 or 777
+            allowed |= (allowed & 0o444) >> 2
+            self.set_mode(file, mode & allowed & ~(0 if self.umask == DEFAULT_UMASK else self.umask))
+
+    def lock_file(self, descriptor: int, kind: int) -> None:
+        """Take or release a lock like `flock`, without waiting."""
+        self._host_file(descriptor, ENOLCK).lock_file(descriptor, kind)
+
+    def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
+        """Lock or unlock bytes like `F_SETLK`."""
+        # This SQLite makes no lock directories, so any directory with such a name is the program's own.
+        self._uses_lock_directories = False
+        while self._locks:
+            self._lock_database(self._locks.popitem()[1], UNLOCKED)
+        self._host_file(descriptor, ENOLCK).lock_range(descriptor, kind, start, length)
+
+    def conflicting_lock(self, descriptor: int, kind: int, start: int, length: int) -> int:
+        """Return the kind of another process's conflicting lock, or `UNLOCKED`."""
+        return self._host_file(descriptor, ENOLCK).conflicting_lock(descriptor, kind, start, length)
+
     # --- directories ---
     def entries(self, descriptor: int, cookie: int) -> tuple[bytes, bool]:
         """Return a directory's entries from a cookie on (`listing.py`), and whether they reach the end."""
@@ -448,19 +478,39 @@ class FileStore:
     def change(self, name: str, directory: int, path: str) -> None:
         """Call `path_create_directory`, `path_remove_directory` or `path_unlink_file`."""
         self._call(name, directory, *self._put_path(path))
-        self._locks.discard((directory, path))
-        if name == "path_create_directory" and self._is_database_lock(directory, path):
-            self._locks.add((directory, path))
+        if (database := self._locks.pop((directory, path), None)) is not None:
+            self._lock_database(database, UNLOCKED)
+        if name != "path_create_directory":
+            return
+        if (database := self._database_of_lock(directory, path)) is not None:
+            if not self._lock_database(database, WRITE_LOCK):
+                self._call("path_remove_directory", directory, *self._put_path(path))
+                raise FileError(abi.EEXIST)
+            self._locks[directory, path] = database
+        elif self.umask != DEFAULT_UMASK:
+            self.set_creation_mode(directory, 0o777, path)
 
-    def _is_database_lock(self, directory: int, path: str) -> bool:
-        """Return whether a new directory is the lock of an open SQLite database, named `NAME.lock`."""
-        if not path.endswith(_LOCK) or directory not in self.roots or len(self._locks) >= _MAX_LOCKS:
-            return False
-        for descriptor, opened in self._paths.items():
-            if opened == (directory, path.removesuffix(_LOCK)):
-                with contextlib.suppress(FileError):
-                    return self.read(descriptor, len(_SQLITE_MAGIC), 0) in (_SQLITE_MAGIC, b"")
-        return False
+    def _database_of_lock(self, directory: int, path: str) -> int | None:
+        """Return the open SQLite database that a new directory `NAME.lock` locks, if any.
+
+        SQLite locks in this way in other programs for WASI, and in sessions saved by earlier versions.
+        """
+        if self._uses_lock_directories and path.endswith(_LOCK) and directory in self.roots:
+            for descriptor, opened in self._paths.items():
+                if opened == (directory, path.removesuffix(_LOCK)) and len(self._locks) < _MAX_LOCKS:
+                    with contextlib.suppress(FileError):
+                        if self.read(descriptor, len(_SQLITE_MAGIC), 0) in (_SQLITE_MAGIC, b""):
+                            return descriptor
+        return None
+
+    def _lock_database(self, descriptor: int, kind: int) -> bool:
+        """Mirror a lock directory as the range lock that other SQLites respect. Return False if busy."""
+        try:
+            if descriptor in self._paths:
+                self._host_file(descriptor, ENOLCK).lock_range(descriptor, kind, *_SQLITE_LOCK_BYTES)
+        except FileError as error:
+            return error.code != "would-block"
+        return True
 
     def read_link(self, directory: int, path: str) -> str:
         self._call("path_readlink", directory, *self._put_path(path), _DATA, MAX_PATH, _OUT)
@@ -479,7 +529,8 @@ class FileStore:
         """Delete the store, because the process has ended."""
         while self._locks:  # or a process that ends in a transaction would leave its database locked
             with contextlib.suppress(FileError):
-                self.change("path_remove_directory", *self._locks.pop())
+                self.change("path_remove_directory", *self._locks.popitem()[0])
+        self._host.release()
         if self._quick is not None:
             self._quick.close()
         if self._store:

@@ -13,20 +13,31 @@ Invariants:
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
+import stat
 import time
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.listing import HEAD
-from wetware.wasm.wasi2.file_nodes import Node, Saved, Space
-from wetware.wasm.wasi2.file_store import MAX_PATH, TRANSFER, FileError
+from wetware.wasm.wasi2.file_nodes import Node, OpenFile, Saved, Space
+from wetware.wasm.wasi2.file_types import (
+    DEFAULT_UMASK,
+    FILETYPE_FIFO,
+    TRANSFER,
+    UNLOCKED,
+    WRITE_LOCK,
+    FileError,
+)
+from wetware.wasm.wasi2.pipes import Pipes
+from wetware.wasm.wasi2.tree_paths import check_move, current_path, resolve, walk
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Sequence
 
-    from wetware.wasm.wasi2.file_store import Stat
+    from wetware.wasm.wasi2.file_types import Stat
 
 __all__ = ["FileTree", "Saved"]
 
@@ -35,8 +46,6 @@ ENTRY_BYTES: Final = 512
 MAX_OPEN_FILES: Final = 1024
 """The maximum number of descriptors that a process can have open in its tree."""
 MAX_NAME: Final = 255
-MAX_LINKS: Final = 40
-"""The maximum number of symbolic links followed in one lookup."""
 
 _ROOT: Final = 3
 _CREATE, _DIRECTORY, _EXCLUSIVE, _TRUNCATE = 1, 2, 4, 8
@@ -44,18 +53,6 @@ _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 
 _UNLINKED_PREFIX: Final = "tmp/.open-"
 """The path prefix in snapshots for files that are open but unlinked."""
-
-
-class _OpenFile:
-    """An open file or folder, with its ancestors and the rights of its descriptor."""
-
-    __slots__ = ("above", "node", "reads", "writes")
-
-    def __init__(self, node: Node, above: list[Node], *, reads: bool = True, writes: bool = False) -> None:
-        self.node = node
-        self.above = above
-        self.reads = reads
-        self.writes = writes
 
 
 class FileTree:
@@ -69,30 +66,27 @@ class FileTree:
     Attributes:
         roots: The preopened descriptors.
         places: The path of each root, and whether it is writable.
+        umask: The permission bits that new files lack.
+        pipes: The state of the process's pipes.
     """
 
     __slots__ = (
-        "_changes",
-        "_inodes",
-        "_next",
-        "_open",
-        "_reported_versions",
-        "_reserve",
-        "_top",
-        "places",
-        "roots",
+        *("_changes", "_inodes", "_next", "_open", "_reported_versions", "_reserve", "_top"),
+        *("pipes", "places", "roots", "umask"),
     )
 
     def __init__(self, space: Space, reserve: Callable[[int], bool]) -> None:
         self.roots = range(_ROOT, _ROOT + 1)
         self.places = [("/", space.writable)]
+        self.umask = DEFAULT_UMASK
+        self.pipes = Pipes(reserve)
         self._reserve = reserve
         self._inodes = 1
         self._next = _ROOT + 1
         self._changes = 0
         self._reported_versions: dict[str, tuple[int, int]] = {}
         self._top = Node(space, 1, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
-        self._open = {_ROOT: _OpenFile(self._top, [])}
+        self._open = {_ROOT: OpenFile(self._top, [])}
 
     # --- the whole tree
     def new_folder(self, space: Space) -> Node:
@@ -128,7 +122,7 @@ class FileTree:
         self._changes = 0
         before, self._reported_versions = self._reported_versions, {}
         found = {}
-        for path, node in self._walk("", self._top):
+        for path, node in walk("", self._top):
             if node.kind == abi.FILETYPE_REGULAR:
                 self._reported_versions[path] = state = node.inode, node.version
                 if before.get(path) != state:
@@ -140,31 +134,38 @@ class FileTree:
         found: list[Saved] = []
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             top = f"{place.strip('/')}/".lstrip("/")
-            for path, node in self._walk(top, self._open[number].node) if writable else ():
-                if node.is_folder:
-                    found.append(Saved(path, node.inode, node.modified, None))
-                else:
-                    is_link = node.kind == abi.FILETYPE_SYMBOLIC_LINK
-                    content = node.content if is_link else bytes(node.content)
-                    found.append(Saved(path, node.inode, node.modified, content))
+            if writable:
+                found += [node.saved(path) for path, node in walk(top, self._open[number].node)]
         nameless = {each.node.inode: each.node for each in self._open.values() if not each.node.names}
         return found + [
-            Saved(f"{_UNLINKED_PREFIX}{node.inode}", node.inode, node.modified, bytes(node.content))
-            for node in nameless.values()
-            if node.kind == abi.FILETYPE_REGULAR
+            node.saved(f"{_UNLINKED_PREFIX}{node.inode}") for node in nameless.values() if not node.is_folder
         ]
 
     def restore(self, saved: Sequence[Saved]) -> None:
         """Recreate the files from `saved`, without marking them as changed. Raises `FileError`."""
+        # Hard links share an inode. Earlier versions restored them as copies, which may differ by now.
+        paths: dict[tuple[int, object], str] = {}
         for each in saved:
+            first = paths.setdefault((each.inode, each.content), each.path)
+            with contextlib.suppress(FileError):  # a forged snapshot gets a separate file
+                if first != each.path and each.content is not None:
+                    self.link(_ROOT, 0, first, _ROOT, each.path)
+                    self._reported_versions[each.path] = 0, 0
+                    continue
             self._put(each.path, each.modified, each.content)
         for each in saved:  # set the times again: adding files changed those of the folders
             node = self._existing_node(_ROOT, each.path, 0)
+            if not node.space.writable:  # a forged path must not change what all processes share
+                continue
             node.inode, node.modified = each.inode, each.modified
             self._inodes = max(self._inodes, each.inode)
+            if each.mode is not None:
+                node.mode = stat.S_IMODE(each.mode)
+                if stat.S_ISFIFO(each.mode) and node.kind == abi.FILETYPE_REGULAR:
+                    node.kind = FILETYPE_FIFO
         self._reported_versions = {
             path: (node.inode, node.version)
-            for path, node in self._walk("", self._top)
+            for path, node in walk("", self._top)
             if path in self._reported_versions
         }
 
@@ -175,14 +176,10 @@ class FileTree:
     def path_of(self, descriptor: int) -> str:
         """Return an open file's path as `saved` names it, or "" if it is not in this tree."""
         opened = self._open[descriptor]
-        names, below = [], opened.node
-        for folder in reversed(opened.above):
-            name = next((name for name, node in folder.content.items() if node is below), None)
-            if name is None:
-                return "" if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
-            names.append(name)
-            below = folder
-        return "/".join(reversed(names))
+        path = current_path(opened)
+        if path is None:
+            return "" if opened.node.names else f"{_UNLINKED_PREFIX}{opened.node.inode}"
+        return path
 
     def _put(self, path: str, modified: int, content: bytes | str | None) -> None:
         *folders, name = [part for part in path.split("/") if part not in ("", ".")]
@@ -206,14 +203,6 @@ class FileTree:
             self._reported_versions["/".join((*folders, name))] = node.inode, node.version
         node.modified = modified
 
-    def _walk(self, place: str, folder: Node) -> Iterator[tuple[str, Node]]:
-        """Yield the nodes below a folder that are in the same space, with their paths."""
-        for name, node in folder.content.items():
-            if node.space is folder.space:
-                yield place + name, node
-                if node.is_folder:
-                    yield from self._walk(f"{place}{name}/", node)
-
     # --- space
     def _charge(self, space: Space, content: int, entries: int = 0) -> None:
         """Charge bytes of content and a number of entries to the process. Negative values release them.
@@ -233,6 +222,8 @@ class FileTree:
         self._charge(above.space, 0, 1)
         self._inodes += 1
         node = above.content[name] = Node(above.space, self._inodes, kind, content, time.time_ns())
+        if kind != abi.FILETYPE_SYMBOLIC_LINK:
+            node.mode = (0o777 if node.is_folder else 0o666) & ~self.umask
         above.touch()
         self._changes += 1
         return node
@@ -248,7 +239,7 @@ class FileTree:
 
     def _free_if_unused(self, node: Node) -> None:
         """Free the content of a file that is unlinked and not open."""
-        if not node.names and not node.users and node.kind == abi.FILETYPE_REGULAR:
+        if not node.names and not node.users and node.kind in (abi.FILETYPE_REGULAR, FILETYPE_FIFO):
             self._charge(node.space, -len(node.content))
             node.content = bytearray()
 
@@ -265,47 +256,7 @@ class FileTree:
 
     # --- names
     def _find(self, at: int, path: str, *, follow: bool) -> tuple[list[Node], str, Node | None]:
-        """Resolve a path to its ancestors, its last component, and its node, which is None if missing.
-
-        The component is empty for a path that is empty or ends in "." or "..". Raises `FileError` if an
-        ancestor is missing.
-        """
-        if len(path) > MAX_PATH:
-            raise FileError(abi.ENAMETOOLONG)
-        start = self._open[at]
-        above = [*start.above, start.node]
-        parts = path.split("/")[::-1]
-        links = 0
-        while parts:
-            part = parts.pop()
-            folder = above[-1]
-            if not folder.is_folder:
-                raise FileError(abi.ENOTDIR)
-            if part in ("", "."):
-                continue
-            if part == "..":
-                if len(above) > 1:
-                    above.pop()
-                continue
-            node = folder.content.get(part)
-            is_last = not any(parts)
-            if node is not None and node.kind == abi.FILETYPE_SYMBOLIC_LINK and (follow or parts):
-                links += 1
-                if links > MAX_LINKS:
-                    raise FileError(abi.ELOOP)
-                if node.content.startswith("/"):
-                    del above[1:]
-                parts += node.content.split("/")[::-1]
-            elif is_last:
-                if parts and node is not None and not node.is_folder:  # a trailing slash after a file name
-                    raise FileError(abi.ENOTDIR)
-                return above, part, node
-            elif node is None:
-                raise FileError(abi.ENOENT)
-            else:
-                above.append(node)
-        node = above.pop()
-        return above, "", node
+        return resolve(self._open[at], path, follow=follow)
 
     def _find_entry(self, at: int, path: str) -> tuple[list[Node], str, Node | None]:
         """Like `_find`, but never follow a final link. Otherwise `rmdir("link/")` would remove its target."""
@@ -320,18 +271,19 @@ class FileTree:
     # --- descriptors
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
         """Open a file or folder by its path below an open folder; flags are preview 1's `oflags`."""
-        if len(self._open) > MAX_OPEN_FILES:
-            raise FileError(abi.EMFILE)
-        above, name, node = self._find(directory, path, follow=bool(lookup))
-        if flags & _CREATE and name and path.endswith("/"):  # or "backup/" would become a file
-            raise FileError(abi.EISDIR)
+        self._check_free_descriptor()
+        if flags & _CREATE and path.endswith("/") and self._find_entry(directory, path)[1]:
+            raise FileError(abi.EISDIR)  # or "backup/" would become a file
+        exclusive = flags & _CREATE and flags & _EXCLUSIVE  # it must not create the target of a link
+        above, name, node = self._find(directory, path, follow=bool(lookup) and not exclusive)
+        created = node is None
         if node is None:
             if not flags & _CREATE:
                 raise FileError(abi.ENOENT)
             if flags & _DIRECTORY:
                 raise FileError(abi.EINVAL)
             node = self._add(above[-1], name, abi.FILETYPE_REGULAR, bytearray())
-        elif flags & _CREATE and flags & _EXCLUSIVE:
+        elif exclusive:
             raise FileError(abi.EEXIST)
         if node.kind == abi.FILETYPE_SYMBOLIC_LINK:
             raise FileError(abi.ELOOP)
@@ -344,17 +296,42 @@ class FileTree:
                 _check_writable(node)
                 if flags & _TRUNCATE:
                     self._resize(node, 0)
+        return self._register(OpenFile(node, above, reads=read, writes=write, created=created))
+
+    def open_pipe(self, read_end: int | None = None) -> int:
+        """Create a pipe and open its read end. Given a read end, open the write end instead."""
+        self._check_free_descriptor()
+        if read_end is not None:
+            if (node := self._open[read_end].node).kind != FILETYPE_FIFO:
+                raise FileError(abi.EINVAL)
+            return self._register(OpenFile(node, [], reads=False, writes=True))
+        self._inodes += 1
+        node = Node(Space(), self._inodes, FILETYPE_FIFO, bytearray(), time.time_ns())
+        node.names = 0
+        return self._register(OpenFile(node, []))
+
+    def _check_free_descriptor(self) -> None:
+        if len(self._open) > MAX_OPEN_FILES:
+            raise FileError(abi.EMFILE)
+
+    def _register(self, opened: OpenFile) -> int:
         number = self._next
         self._next += 1
-        self._open[number] = _OpenFile(node, above, reads=read, writes=write)
-        if node.space.writable:  # a read-only node is shared by processes, and never freed
-            node.users += 1
+        self._open[number] = opened
+        if opened.node.space.writable:  # a read-only node is shared by processes, and never freed
+            opened.node.users += 1
+        self.pipes.count(opened, 1)
         return number
+
+    def opened(self, descriptor: int) -> OpenFile:
+        """Return the state of an open file."""
+        return self._open[descriptor]
 
     def close(self, descriptor: int) -> None:
         if descriptor not in self.roots:
-            node = self._open.pop(descriptor).node
-            if node.space.writable:
+            opened = self._open.pop(descriptor)
+            self.pipes.count(opened, -1)
+            if (node := opened.node).space.writable:
                 node.users -= 1
                 self._free_if_unused(node)
 
@@ -373,6 +350,8 @@ class FileTree:
         found = self._open[descriptor]
         if found.node.is_folder:
             raise FileError(abi.EISDIR)
+        if found.node.kind == FILETYPE_FIFO:  # it has only streams
+            raise FileError(abi.ESPIPE)
         if not (found.writes if writes else found.reads):
             raise FileError(abi.EBADF)
         return found.node
@@ -438,6 +417,34 @@ class FileTree:
         if flags & (_MTIM | _MTIM_NOW):
             node.modified = now if flags & _MTIM_NOW else modified
 
+    # --- modes and locks
+    def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
+        """Change the permission bits of an open file, or of the file at a path below it."""
+        node = self._open[descriptor].node if path is None else self._existing_node(descriptor, path, 1)
+        _check_writable(node)
+        node.mode, node.changed = mode, time.time_ns()
+
+    def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
+        """Apply the mode given to `open` if that created the file, or to `mkdir` if a path is given."""
+        if path is not None or self._open[descriptor].created:
+            self.set_mode(descriptor, mode & ~self.umask, path)
+
+    def lock_file(self, descriptor: int, kind: int) -> None:
+        """Take or release a lock like `flock`, without waiting."""
+        opened = self._open[descriptor]
+        opened.lock = UNLOCKED  # as on Linux, a failed conversion loses the old lock
+        held = {each.lock for each in self._open.values() if each.node is opened.node} - {UNLOCKED}
+        if kind != UNLOCKED and held and WRITE_LOCK in (kind, *held):
+            raise FileError(abi.EAGAIN)
+        opened.lock = kind
+
+    def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
+        """Do nothing: range locks exclude only other processes, and those cannot see this tree."""
+
+    def conflicting_lock(self, _descriptor: int, _kind: int, _start: int, _length: int) -> int:
+        """Return `UNLOCKED`; see `lock_range`."""
+        return UNLOCKED
+
     # --- folders
     def entries(self, descriptor: int, _cookie: int) -> tuple[bytes, bool]:
         """Return a folder's entries (`listing.py`) except mount points. The listing is always complete."""
@@ -487,13 +494,8 @@ class FileTree:
         if node.space is not there[-1].space or node.space is not above[-1].space:
             raise FileError(abi.EXDEV)
         _check_writable(node)
-        if node in there:
-            raise FileError(abi.EINVAL)
+        check_move(node, above, replaced, there)
         if replaced is not None:
-            if replaced.is_folder != node.is_folder:
-                raise FileError(abi.EISDIR if replaced.is_folder else abi.ENOTDIR)
-            if replaced.is_folder and replaced.content:
-                raise FileError(abi.ENOTEMPTY)
             self._remove(there[-1], last)
         del above[-1].content[name]
         there[-1].content[last] = node

@@ -15,12 +15,12 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import stat
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from blake3 import blake3
 
-from wetware.wasm.component.bytes_as_text import byte_count
 from wetware.wasm.component.hostcall import ComponentFunction
 from wetware.wasm.component.values import (
     Parameters,
@@ -43,10 +43,9 @@ from wetware.wasm.component.values import (
     words,
 )
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import entries
-from wetware.wasm.wasi2.file_store import FileError, FileStore, Stat
-from wetware.wasm.wasi2.file_tree import FileTree
-from wetware.wasm.wasi2.io import InputStream, OutputStream
+from wetware.wasm.wasi2 import file_control
+from wetware.wasm.wasi2.descriptors import TYPE_NAMES, Cursor, Descriptor, Entries, tree_of
+from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError, Stat
 from wetware.wasm.wasi2.resources import (
     DESCRIPTOR,
     DIRECTORY_ENTRY_STREAM,
@@ -56,19 +55,11 @@ from wetware.wasm.wasi2.resources import (
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
-    from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.wasi2.file_store import FileStore
+    from wetware.wasm.wasi2.io import InputStream, OutputStream
 
 __all__ = ["PREOPENS", "TYPES", "Descriptor", "identity", "tree_of"]
 
-_TYPE_NAMES: Final = {
-    1: "block-device",
-    2: "character-device",
-    3: "directory",
-    4: "regular-file",
-    5: "socket",
-    6: "socket",
-    7: "symbolic-link",
-}
 _TYPE_NUMBERS: Final = {1: 1, 2: 2, 3: 3, 4: 6, 5: 7, 6: 7, 7: 5}
 """The `descriptor-type` enum value for each WASI preview 1 file type."""
 _ERROR_CODES: Final = (
@@ -85,133 +76,6 @@ _REOPEN_PATH: Final = "./."
 """The special path, relative to an open file, that reopens it. Python's `os.dup` uses it."""
 _NANOSECONDS: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
-
-
-class Descriptor:
-    """An open file or directory.
-
-    Attributes:
-        behind: For a granted directory, the descriptor of the same path in the in-memory tree, if any.
-        failed: The error of a failed stream write, which is kept until `sync` reports it.
-    """
-
-    __slots__ = ("_users", "behind", "failed", "files", "flags", "number")
-
-    def __init__(self, files: FileStore | FileTree, number: int, flags: frozenset[str]) -> None:
-        self.files = files
-        self.number = number
-        self.flags = flags
-        self.behind: Descriptor | None = None
-        self.failed: FileError | None = None
-        self._users = 1
-
-    @property
-    def is_root(self) -> bool:
-        """Whether this is a preopened descriptor."""
-        return self.number in self.files.roots
-
-    def hold(self) -> Descriptor:
-        """Add a reference to the descriptor, for example from a stream."""
-        self._users += 1
-        return self
-
-    def drop(self) -> None:
-        """Drop a reference, and close the file after the last one."""
-        self._users -= 1
-        if not self._users:
-            self.files.close(self.number)
-
-
-class _FileInput:
-    filetype = abi.FILETYPE_REGULAR
-    __slots__ = ("_descriptor", "_offset")
-
-    def __init__(self, descriptor: Descriptor, offset: int) -> None:
-        self._descriptor = descriptor
-        self._offset = offset
-
-    def read(self, _waker: Waker, limit: int) -> bytes | None:
-        content = self._descriptor.files.read(self._descriptor.number, limit, self._offset)
-        self._offset += len(content)
-        return content
-
-    def read_text(self, limit: int) -> bytes:
-        """Like `read`, but return the bytes encoded as text."""
-        text = self._descriptor.files.read_text(self._descriptor.number, limit, self._offset)
-        self._offset += byte_count(text)
-        return text
-
-    def available(self, _waker: Waker) -> int | None:
-        return 1
-
-    def close(self) -> None:
-        self._descriptor.drop()
-
-
-class _FileOutput:
-    filetype = abi.FILETYPE_REGULAR
-    __slots__ = ("_descriptor", "_offset")
-
-    def __init__(self, descriptor: Descriptor, offset: int | None) -> None:
-        self._descriptor = descriptor
-        self._offset = offset  # None means append
-
-    def write(self, _waker: Waker, content: bytes) -> int | None:
-        return self._write_content(content, as_text=False)
-
-    def write_text(self, text: bytes) -> int:
-        """Like `write`, for bytes encoded as text."""
-        return self._write_content(text, as_text=True)
-
-    def _write_content(self, content: bytes, *, as_text: bool) -> int:
-        files, number = self._descriptor.files, self._descriptor.number
-        try:
-            if self._offset is None:
-                return files.append(number, content, as_text=as_text)
-            taken = (files.write_text if as_text else files.write)(number, content, self._offset)
-        except FileError as error:
-            self._descriptor.failed = error
-            raise
-        self._offset += taken
-        return taken
-
-    def writable(self, _waker: Waker) -> bool:
-        return True
-
-    def suspend(self) -> None:
-        pass
-
-    def close(self) -> None:
-        self._descriptor.drop()
-
-
-class _Entries:
-    """The entries of a directory, read in chunks."""
-
-    __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_raw")
-
-    def __init__(self, descriptor: Descriptor) -> None:
-        self._descriptor = descriptor
-        self._raw = b""
-        self._found = entries(b"")
-        self._cookie = 0
-        self._complete = False
-
-    def next(self) -> tuple[str, str] | None:
-        while True:
-            for following, kind, begin, end in self._found:
-                self._cookie = following
-                name = self._raw[begin:end].decode(errors="replace")
-                if name not in {".", ".."}:
-                    return _TYPE_NAMES.get(kind, "unknown"), name
-            if self._complete:
-                return None
-            files, number = self._descriptor.files, self._descriptor.number
-            self._raw, self._complete = files.entries(number, self._cookie)
-            self._found = entries(self._raw)
-
-    def drop(self) -> None:
-        self._descriptor.drop()
 
 
 # --- the functions; each returns a result with the error code of a failed file store call ---
@@ -268,16 +132,21 @@ def _lookup(path_flags: Any) -> int:
 
 
 def _open_at(
-    _caller: Caller, at: Descriptor, path_flags: Any, path: str, open_flags: Any, wanted: Any
+    caller: Caller, at: Descriptor, path_flags: Any, path: str, open_flags: Any, wanted: Any
 ) -> Descriptor:
-    if path == _REOPEN_PATH and _get_type(_caller, at) != "directory":
-        return at.hold()
+    if path == _REOPEN_PATH and _get_type(caller, at) != "directory":
+        return at.duplicate()
+    if file_control.is_command(caller, path):
+        return file_control.open_special(caller, at, path)
     oflags = sum(_OPEN_FLAGS[name] for name in open_flags or ())
     wanted = frozenset(wanted or ())
     number = at.files.open(
         at.number, _lookup(path_flags), path, oflags, read="read" in wanted, write="write" in wanted
     )
-    return Descriptor(at.files, number, wanted)
+    descriptor = Descriptor(at.files, number, wanted)
+    if caller.handles.tree is not None:  # a Python program
+        descriptor.cursor = Cursor()
+    return descriptor
 
 
 def _read(_caller: Caller, descriptor: Descriptor, length: int, offset: int) -> tuple[bytes, bool]:
@@ -299,15 +168,15 @@ def _write_text(_caller: Caller, descriptor: Descriptor, text: bytes, offset: in
 
 
 def _read_via_stream(_caller: Caller, descriptor: Descriptor, offset: int) -> InputStream:
-    return InputStream(_FileInput(descriptor.hold(), offset), owned=True)
+    return descriptor.input_stream(offset)
 
 
 def _write_via_stream(_caller: Caller, descriptor: Descriptor, offset: int) -> OutputStream:
-    return OutputStream(_FileOutput(descriptor.hold(), offset), owned=True)
+    return descriptor.output_stream(offset)
 
 
 def _append_via_stream(_caller: Caller, descriptor: Descriptor) -> OutputStream:
-    return OutputStream(_FileOutput(descriptor.hold(), None), owned=True)
+    return descriptor.output_stream(None)
 
 
 def _advise(_caller: Caller, *_arguments: Any) -> None:
@@ -330,7 +199,7 @@ def _get_flags(_caller: Caller, descriptor: Descriptor) -> frozenset[str]:
 
 
 def _get_type(_caller: Caller, descriptor: Descriptor) -> str:
-    return _TYPE_NAMES.get(descriptor.files.stat(descriptor.number).filetype, "unknown")
+    return TYPE_NAMES.get(descriptor.files.stat(descriptor.number).filetype, "unknown")
 
 
 def _set_size(_caller: Caller, descriptor: Descriptor, size: int) -> None:
@@ -356,11 +225,11 @@ def _set_times_at(
     at.files.set_times_at(at.number, _lookup(path_flags), path, *_times(accessed, modified))
 
 
-def _read_directory(_caller: Caller, descriptor: Descriptor) -> _Entries:
-    return _Entries(descriptor.hold())
+def _read_directory(_caller: Caller, descriptor: Descriptor) -> Entries:
+    return Entries(descriptor.hold())
 
 
-def _next_entry(_caller: Caller, entries: _Entries) -> tuple[str, str] | None:
+def _next_entry(_caller: Caller, entries: Entries) -> tuple[str, str] | None:
     return entries.next()
 
 
@@ -374,7 +243,7 @@ def _stat_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tup
 
 def _stat_fields(found: Stat) -> tuple[Any, ...]:
     times = [divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)]
-    return _TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
+    return TYPE_NAMES.get(found.filetype, "unknown"), found.links, found.size, *times
 
 
 def identity(found: Stat) -> tuple[int, int]:
@@ -400,16 +269,26 @@ def _quick_stat_at(_caller: Caller, at: Descriptor, path_flags: int, path: str) 
     return _stat_in_words(at.files.stat_at(at.number, path_flags & 1, path))
 
 
-def _quick_hash_at(_caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, int]:
-    return identity(at.files.identity(at.number, path_flags & 1, path))
+def _hash_of(caller: Caller, found: Stat) -> tuple[int, int]:
+    """Return a `metadata-hash-value`. For Python, the half that libc ignores holds the permission bits."""
+    lower, upper = identity(found)
+    if found.mode is not None and caller.handles.tree is not None:
+        upper = file_control.MODE_TAG << 32 | found.mode
+        if found.filetype == FILETYPE_FIFO:  # libc does not translate WASI's type "fifo" to `S_IFIFO`
+            upper |= stat.S_IFIFO
+    return lower, upper
 
 
-def _metadata_hash(_caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
-    return identity(descriptor.files.identity(descriptor.number))
+def _quick_hash_at(caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, int]:
+    return _hash_of(caller, at.files.identity(at.number, path_flags & 1, path))
 
 
-def _metadata_hash_at(_caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
-    return identity(at.files.identity(at.number, _lookup(path_flags), path))
+def _metadata_hash(caller: Caller, descriptor: Descriptor) -> tuple[int, int]:
+    return _hash_of(caller, descriptor.files.identity(descriptor.number))
+
+
+def _metadata_hash_at(caller: Caller, at: Descriptor, path_flags: Any, path: str) -> tuple[int, int]:
+    return _hash_of(caller, at.files.identity(at.number, _lookup(path_flags), path))
 
 
 def _is_same(_caller: Caller, descriptor: Descriptor, other: Descriptor) -> bool:
@@ -432,10 +311,26 @@ def _check_same_store(one: Descriptor, other: Descriptor) -> None:
         raise FileError(abi.EXDEV)
 
 
+def _check_link_name(at: Descriptor, path: str) -> None:
+    """Refuse a new link's name with a trailing slash as Linux does. The engine would resolve the name."""
+    if path.endswith("/"):
+        at.files.stat_at(at.number, 0, path.rstrip("/"))
+        raise FileError(abi.EEXIST)
+
+
+def _unlink_file_at(_caller: Caller, at: Descriptor, path: str) -> None:
+    if path.endswith("/"):  # as in `_check_link_name`
+        is_folder = at.files.stat_at(at.number, 0, path.rstrip("/")).filetype == abi.FILETYPE_DIRECTORY
+        raise FileError(abi.EISDIR if is_folder else abi.ENOTDIR)
+    at.files.change("path_unlink_file", at.number, path)
+
+
 def _link_at(
     _caller: Caller, at: Descriptor, path_flags: Any, path: str, other: Descriptor, new: str
 ) -> None:
     _check_same_store(at, other)
+    at.files.stat_at(at.number, _lookup(path_flags), path)  # Linux reports a missing source first
+    _check_link_name(other, new)
     at.files.link(at.number, _lookup(path_flags), path, other.number, new)
 
 
@@ -444,25 +339,19 @@ def _rename_at(_caller: Caller, at: Descriptor, path: str, other: Descriptor, ne
     at.files.rename(at.number, path, other.number, new)
 
 
-def _read_link_at(_caller: Caller, at: Descriptor, path: str) -> str:
+def _read_link_at(caller: Caller, at: Descriptor, path: str) -> str:
+    if file_control.is_command(caller, path):
+        return file_control.run(caller, at, path)
     return at.files.read_link(at.number, path)
 
 
 def _symlink_at(_caller: Caller, at: Descriptor, target: str, path: str) -> None:
+    _check_link_name(at, path)
     at.files.symlink(target, at.number, path)
 
 
 def _error_code(_caller: Caller, error: OSError) -> str | None:
     return error.code if isinstance(error, FileError) else None
-
-
-def tree_of(caller: Caller) -> FileTree | None:
-    """Return the process's in-memory tree, creating it on first use. Return None if it has no tree."""
-    handles = caller.handles
-    if handles.tree is None:
-        handles.tree = caller.program.file_tree(caller)
-    tree: FileTree | None = handles.tree
-    return tree
 
 
 def _directories(caller: Caller) -> list[tuple[Descriptor, str]]:
@@ -537,7 +426,7 @@ TYPES: Final = {
     "[method]descriptor.remove-directory-at": _function(_change("path_remove_directory")),
     "[method]descriptor.rename-at": _function(_rename_at),
     "[method]descriptor.symlink-at": _function(_symlink_at),
-    "[method]descriptor.unlink-file-at": _function(_change("path_unlink_file")),
+    "[method]descriptor.unlink-file-at": _function(_unlink_file_at),
     "[method]descriptor.is-same-object": ComponentFunction(_is_same, boolean),
     "[method]descriptor.metadata-hash": _function(_metadata_hash, _hash_record),
     "[method]descriptor.metadata-hash-at": _function(_metadata_hash_at, _hash_record),

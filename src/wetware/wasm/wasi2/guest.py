@@ -19,8 +19,8 @@ from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi.abi import CHANNEL, EBADF
 from wetware.wasm.wasi.functions import EndOfProcess, errno_of, put
-from wetware.wasm.wasi2.file_store import FileError
 from wetware.wasm.wasi2.file_tree import FileTree
+from wetware.wasm.wasi2.file_types import FileError
 from wetware.wasm.wasi2.filesystem import Descriptor, identity, tree_of
 from wetware.wasm.wasi2.io import MAX_READ, trap
 
@@ -93,8 +93,10 @@ def ready_events(caller: Caller, interest: int) -> int:
             ready |= WRITABLE
     if interest & SOCKETS and caller.network is not None and caller.network.stirred(caller):
         ready |= SOCKETS
-        if caller.threads is not None:  # the activity is reported once, but may be for another event loop
-            caller.threads.notify()
+    if interest & SOCKETS and (tree := caller.handles.tree) is not None and tree.pipes.stirred(caller):
+        ready |= SOCKETS
+    if ready & SOCKETS and caller.threads is not None:
+        caller.threads.notify()  # the activity is reported once, but may be for another event loop
     return ready
 
 

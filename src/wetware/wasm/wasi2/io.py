@@ -101,10 +101,7 @@ class _OutputPollable:
         self._stream = stream
 
     def ready(self, caller: Caller) -> bool:
-        try:
-            return self._stream.permitted(caller) > 0
-        except OSError:
-            return True  # ready, since the next call will report the error
+        return self._stream.ready(caller)
 
     def cut_off(self) -> None:
         self._stream.cut_off()
@@ -294,6 +291,13 @@ class OutputStream:
             self._pending = b""
             raise
         return True
+
+    def ready(self, caller: Caller) -> bool:
+        """Return whether a write would not block. If it would, the fiber will be woken."""
+        try:
+            return self.permitted(caller) > 0
+        except OSError:
+            return True  # ready, since the next call will report the error
 
     def permitted(self, caller: Caller) -> int:
         """Return how many bytes may be written now. If 0, the fiber will be woken. Raises `OSError`."""

@@ -15,6 +15,7 @@ Invariants:
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import platform
 import stat
@@ -28,7 +29,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from pathlib import Path
 
-__all__ = ["QuickStat", "file_number"]
+__all__ = ["VISIBLE_MODE_BITS", "QuickStat", "file_number", "open_beneath"]
+
+VISIBLE_MODE_BITS: Final = 0o1777
+"""The permission bits that guests see. `shutil.copy` would try to copy setuid and setgid bits, and fail."""
 
 _OPENAT2: Final = 437
 """The system call number of `openat2`, which is the same on all architectures in `_MACHINES`."""
@@ -44,6 +48,7 @@ _TYPES: Final = {
     stat.S_IFLNK: abi.FILETYPE_SYMBOLIC_LINK,
 }
 _MASK: Final = (1 << 64) - 1
+_syscall: Final[Callable[..., int]] = ctypes.CDLL(None, use_errno=True).syscall
 
 
 class QuickStat:
@@ -56,7 +61,7 @@ class QuickStat:
         followed: Whether the last lookup followed a symbolic link.
     """
 
-    __slots__ = ("_descriptors", "_directories", "_follow", "_link", "_syscall", "followed")
+    __slots__ = ("_descriptors", "_directories", "_follow", "_link", "followed")
 
     def __init__(self, directories: Sequence[Path]) -> None:
         self._directories = directories if _O_PATH and platform.machine() in _MACHINES else ()
@@ -65,7 +70,6 @@ class QuickStat:
         resolve = _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS
         self._follow = _HOW.pack(flags, 0, resolve)
         self._link = _HOW.pack(flags | os.O_NOFOLLOW, 0, resolve)
-        self._syscall: Callable[..., int] = ctypes.CDLL(None).syscall
         self._descriptors: list[int] = []
         self.followed = False
 
@@ -78,7 +82,7 @@ class QuickStat:
             self.close()
 
     def find(self, directory: int, path: str, *, follow: bool) -> tuple[Any, ...] | None:
-        """Return a file's metadata in the engine's field order, or None if the engine must be asked.
+        """Return a file's metadata in the field order of `Stat`, or None if the engine must be asked.
 
         Args:
             directory: The index of the granted directory.
@@ -101,11 +105,11 @@ class QuickStat:
             return None
         return (
             *(1, file_number(found.st_dev, found.st_ino), kind, found.st_nlink, found.st_size),
-            *(found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns),
+            *(found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns, found.st_mode & VISIBLE_MODE_BITS),
         )
 
     def _stat_beneath(self, directory: int, path: bytes, how: bytes) -> os.stat_result | None:
-        opened = self._syscall(_OPENAT2, self._descriptors[directory], path, how, len(how))
+        opened = _syscall(_OPENAT2, self._descriptors[directory], path, how, len(how))
         if opened < 0:
             return None
         try:
@@ -118,6 +122,23 @@ class QuickStat:
         descriptors, self._descriptors = self._descriptors, []
         for descriptor in descriptors:
             os.close(descriptor)
+
+
+def open_beneath(directory: int, path: str, flags: int) -> int:
+    """Open an existing file below an open directory. Raises `OSError`.
+
+    A kernel without `openat2` does not confine the path. So pass only paths that the engine has just opened,
+    and compare the `file_number` with the engine's before using the descriptor.
+    """
+    encoded = path.encode(errors="replace")
+    if platform.machine() in _MACHINES:
+        how = _HOW.pack(flags | os.O_CLOEXEC, 0, _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS)
+        opened: int = _syscall(_OPENAT2, directory, encoded, how, len(how))
+        if opened >= 0:
+            return opened
+        if (code := ctypes.get_errno()) not in (errno.ENOSYS, errno.EPERM):  # EPERM: a container's filter
+            raise OSError(code, os.strerror(code))
+    return os.open(encoded, flags, dir_fd=directory)
 
 
 @lru_cache(maxsize=4096)

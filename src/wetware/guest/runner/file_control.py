@@ -1,0 +1,58 @@
+"""Sends the host the file commands that WASI lacks (`wasm/wasi2/file_control.py`)."""
+
+from __future__ import annotations
+
+import errno
+import os
+import time
+from typing import Any, Final
+
+__all__ = ["UNLOCKED", "command", "lock", "open_special"]
+
+UNLOCKED: Final = 2
+"""The host's number for the absence of a lock."""
+
+_MARKER: Final = "\x01" * 256
+_FIRST_RETRY_SECONDS: Final = 0.001
+_MAX_RETRY_SECONDS: Final = 0.05
+_open: Final = os.open
+_readlink: Final = os.readlink
+
+
+def command(file: Any, name: str, *numbers: int, dir_fd: int | None = None) -> str:
+    """Run a command on a descriptor or a path, and return the reply. Raises `OSError`."""
+    text = " ".join((f"{_MARKER}{name}", *(f"{number:x}" for number in numbers)))
+    try:
+        if isinstance(file, int):
+            return _readlink(text, dir_fd=file)
+        if not (path := os.fsdecode(file)):  # or the command would apply to the root directory
+            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
+        return _readlink(f"{path}/{text}", dir_fd=dir_fd)
+    except OSError as error:
+        failed = error.errno or errno.EIO
+    # Outside the `except` block, so that no traceback shows the command.
+    raise OSError(failed, os.strerror(failed), *([] if isinstance(file, int) else [os.fspath(file)]))
+
+
+def open_special(name: str, flags: int = os.O_RDONLY, at: int | None = None) -> int:
+    """Run a command that creates a descriptor. Raises `OSError`."""
+    try:
+        return _open(f"{'/' if at is None else ''}{_MARKER}{name}", flags, dir_fd=at)
+    except OSError as error:
+        failed = error.errno or errno.EIO
+    raise OSError(failed, os.strerror(failed))
+
+
+def lock(descriptor: int, name: str, *numbers: int, wait: bool) -> None:
+    """Run a command that takes a lock. With `wait`, sleep while it is busy, which lets other threads run."""
+    delay = _FIRST_RETRY_SECONDS
+    while True:
+        try:
+            command(descriptor, name, *numbers)
+        except BlockingIOError:
+            if not wait:
+                raise
+        else:
+            return
+        time.sleep(delay)
+        delay = min(2 * delay, _MAX_RETRY_SECONDS)

@@ -1,0 +1,78 @@
+"""`fcntl` for guests: file locks and descriptor flags. There are no devices for `ioctl` to control."""
+
+from __future__ import annotations
+
+import errno
+import os
+from typing import Any, Final, NoReturn
+
+LOCK_SH, LOCK_EX, LOCK_NB, LOCK_UN = 1, 2, 4, 8
+F_GETFD, F_SETFD, F_GETFL, F_SETFL = 1, 2, 3, 4
+FD_CLOEXEC: Final = 1
+
+_KINDS: Final = {LOCK_SH: 0, LOCK_EX: 1, LOCK_UN: 2}
+"""The host's numbers for the kinds of locks."""
+
+
+def _file_control() -> Any:
+    # asyncio imports this module through `subprocess`, and importing `wetware.guest` needs asyncio.
+    from wetware.guest.runner import file_control
+
+    return file_control
+
+
+def _descriptor(file: Any) -> int:
+    if not isinstance(file, int) and not hasattr(file, "fileno"):
+        raise TypeError("argument must be an int, or have a fileno() method.")
+    descriptor: int = file if isinstance(file, int) else file.fileno()
+    if descriptor < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({descriptor})")
+    return descriptor
+
+
+def flock(fd: Any, operation: int, /) -> None:
+    """Lock or unlock a whole file. The lock belongs to this open file, and ends when that is closed."""
+    kind = _KINDS.get(operation & ~LOCK_NB)
+    if kind is None:
+        raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+    _file_control().lock(_descriptor(fd), "flock", kind, wait=not operation & LOCK_NB)
+
+
+def lockf(fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0, /) -> None:
+    """Lock or unlock a range of bytes against other processes. A length of 0 has no end."""
+    descriptor, kind = _descriptor(fd), _KINDS.get(cmd & ~LOCK_NB)
+    if kind is None:
+        raise ValueError("unrecognized lockf argument")
+    if whence:
+        start += os.lseek(descriptor, 0, whence) if whence == os.SEEK_CUR else os.fstat(descriptor).st_size
+    _file_control().lock(
+        descriptor, "lock", kind, start + min(length, 0), abs(length), wait=not cmd & LOCK_NB
+    )
+
+
+def _access_mode(descriptor: int) -> int:
+    try:
+        access = _file_control().command(descriptor, "access")
+    except OSError:  # a standard stream or a socket
+        return os.O_RDWR
+    return {"write": os.O_WRONLY, "read write": os.O_RDWR}.get(access, os.O_RDONLY)
+
+
+def fcntl(fd: Any, cmd: int, arg: Any = 0, /) -> int:
+    """Get or set a descriptor's flags. Of the status flags, only `O_NONBLOCK` can be changed."""
+    descriptor = _descriptor(fd)
+    if cmd == F_GETFL:
+        return _access_mode(descriptor) | (0 if os.get_blocking(descriptor) else os.O_NONBLOCK)
+    if cmd == F_SETFL:
+        os.set_blocking(descriptor, not arg & os.O_NONBLOCK)
+    elif cmd in (F_GETFD, F_SETFD):  # a guest cannot execute another program, so the flag has no effect
+        os.fstat(descriptor)
+        return FD_CLOEXEC if cmd == F_GETFD else 0
+    else:
+        raise OSError(errno.EINVAL, f"a guest has no fcntl command {cmd}: for locks, use flock or lockf")
+    return 0
+
+
+def ioctl(_fd: Any, _request: int, _arg: Any = 0, _mutate_flag: bool = True, /) -> NoReturn:
+    """Fail, as for a descriptor that is not a terminal."""
+    raise OSError(errno.ENOTTY, "a guest has no terminals or devices to control")

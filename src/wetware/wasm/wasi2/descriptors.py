@@ -1,0 +1,243 @@
+"""The resources of `wasi:filesystem` (`filesystem.py`): descriptors, streams and directory listings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.component.bytes_as_text import byte_count
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi.listing import entries
+from wetware.wasm.wasi2.file_tree import FileTree
+from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, FileError
+from wetware.wasm.wasi2.io import InputStream, OutputStream
+from wetware.wasm.wasi2.pipes import PipeInput, PipeOutput
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from wetware.wasm.caller import Caller
+    from wetware.wasm.streams.waker import Waker
+    from wetware.wasm.wasi2.file_store import FileStore
+
+__all__ = ["TYPE_NAMES", "Cursor", "Descriptor", "Entries", "tree_of"]
+
+TYPE_NAMES: Final = {
+    1: "block-device",
+    2: "character-device",
+    3: "directory",
+    4: "regular-file",
+    5: "socket",
+    6: "socket",
+    7: "symbolic-link",
+}
+"""The `descriptor-type` name for each WASI preview 1 file type."""
+
+
+def tree_of(caller: Caller) -> FileTree | None:
+    """Return the process's in-memory tree, creating it on first use. Return None if it has no tree."""
+    handles = caller.handles
+    if handles.tree is None:
+        handles.tree = caller.program.file_tree(caller)
+    tree: FileTree | None = handles.tree
+    return tree
+
+
+class Cursor:
+    """The position of a stream in its file."""
+
+    __slots__ = ("offset",)
+
+    def __init__(self, offset: int = 0) -> None:
+        self.offset = offset
+
+
+class Descriptor:
+    """An open file or directory.
+
+    Attributes:
+        behind: For a granted directory, the descriptor of the same path in the in-memory tree, if any.
+        failed: The error of a failed stream, which is kept until `sync` reports it.
+        blocking: Whether a pipe's calls wait. libc ignores `O_NONBLOCK` for everything but sockets.
+        cursor: The position that all its streams share; None if each has its own, as WASI specifies. libc has
+            one offset per descriptor, but does not tell its write stream what it has read, or the reverse.
+            Without this, a write after a read would overwrite the wrong bytes.
+    """
+
+    __slots__ = ("_users", "behind", "blocking", "cursor", "failed", "files", "flags", "number")
+
+    def __init__(self, files: FileStore | FileTree, number: int, flags: frozenset[str]) -> None:
+        self.files = files
+        self.number = number
+        self.flags = flags
+        self.behind: Descriptor | None = None
+        self.failed: FileError | None = None
+        self.blocking = True
+        self.cursor: Cursor | None = None
+        self._users = 1
+
+    @property
+    def is_root(self) -> bool:
+        """Whether this is a preopened descriptor."""
+        return self.number in self.files.roots
+
+    def input_stream(self, offset: int) -> InputStream:
+        """Return a stream that reads from an offset on."""
+        files = self.files
+        if isinstance(files, FileTree) and (opened := files.opened(self.number)).node.kind == FILETYPE_FIFO:
+            return PipeInput(self.hold(), files.pipes, opened)
+        if opened.node.is_folder if isinstance(files, FileTree) else self.number in files.folders:
+            raise FileError(abi.EISDIR)
+        if "read" not in self.flags and "write" in self.flags:
+            raise FileError(abi.EBADF)
+        return InputStream(_FileInput(self.hold(), self._cursor_at(offset)), owned=True)
+
+    def output_stream(self, offset: int | None) -> OutputStream:
+        """Return a stream that writes from an offset on, or appends if that is None."""
+        files = self.files
+        if isinstance(files, FileTree) and (opened := files.opened(self.number)).node.kind == FILETYPE_FIFO:
+            return PipeOutput(self.hold(), files.pipes, opened)
+        if "write" not in self.flags:
+            raise FileError(abi.EBADF)
+        cursor = None if offset is None else self._cursor_at(offset)
+        return OutputStream(_FileOutput(self.hold(), cursor), owned=True)
+
+    def _cursor_at(self, offset: int) -> Cursor:
+        cursor = self.cursor or Cursor()
+        cursor.offset = offset
+        return cursor
+
+    def duplicate(self) -> Descriptor:
+        """Return another descriptor for the same open file, for `os.dup`."""
+        files = self.files
+        if isinstance(files, FileTree) and files.opened(self.number).node.kind == FILETYPE_FIFO:
+            return self.hold()  # so that both have the same `blocking`
+        return _Duplicate(self.hold())
+
+    def hold(self) -> Descriptor:
+        """Add a reference to the descriptor, for example from a stream."""
+        self._users += 1
+        return self
+
+    def drop(self) -> None:
+        """Drop a reference, and close the file after the last one."""
+        self._users -= 1
+        if not self._users:
+            self.files.close(self.number)
+
+
+class _Duplicate(Descriptor):
+    """A descriptor that shares another's open file, but has its own position."""
+
+    __slots__ = ("_original",)
+
+    def __init__(self, original: Descriptor) -> None:
+        super().__init__(original.files, original.number, original.flags)
+        self.cursor = original.cursor and Cursor()
+        self._original = original
+
+    def duplicate(self) -> Descriptor:
+        return self._original.duplicate()  # a chain of duplicates could grow without limit
+
+    def drop(self) -> None:
+        self._users -= 1
+        if not self._users:
+            self._original.drop()
+
+
+class _FileInput:
+    filetype = abi.FILETYPE_REGULAR
+    __slots__ = ("_cursor", "_descriptor")
+
+    def __init__(self, descriptor: Descriptor, cursor: Cursor) -> None:
+        self._descriptor = descriptor
+        self._cursor = cursor
+
+    def read(self, _waker: Waker, limit: int) -> bytes | None:
+        content = self._read_with(self._descriptor.files.read, limit)
+        self._cursor.offset += len(content)
+        return content
+
+    def read_text(self, limit: int) -> bytes:
+        """Like `read`, but return the bytes encoded as text."""
+        text = self._read_with(self._descriptor.files.read_text, limit)
+        self._cursor.offset += byte_count(text)
+        return text
+
+    def _read_with(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:
+        try:
+            return read(self._descriptor.number, limit, self._cursor.offset)
+        except FileError as error:
+            self._descriptor.failed = error
+            raise
+
+    def available(self, _waker: Waker) -> int | None:
+        return 1
+
+    def close(self) -> None:
+        self._descriptor.drop()
+
+
+class _FileOutput:
+    filetype = abi.FILETYPE_REGULAR
+    __slots__ = ("_cursor", "_descriptor")
+
+    def __init__(self, descriptor: Descriptor, cursor: Cursor | None) -> None:
+        self._descriptor = descriptor
+        self._cursor = cursor  # None means append
+
+    def write(self, _waker: Waker, content: bytes) -> int | None:
+        return self._write_content(content, as_text=False)
+
+    def write_text(self, text: bytes) -> int:
+        """Like `write`, for bytes encoded as text."""
+        return self._write_content(text, as_text=True)
+
+    def _write_content(self, content: bytes, *, as_text: bool) -> int:
+        files, number = self._descriptor.files, self._descriptor.number
+        try:
+            if self._cursor is None:
+                return files.append(number, content, as_text=as_text)
+            taken = (files.write_text if as_text else files.write)(number, content, self._cursor.offset)
+        except FileError as error:
+            self._descriptor.failed = error
+            raise
+        self._cursor.offset += taken
+        return taken
+
+    def writable(self, _waker: Waker) -> bool:
+        return True
+
+    def suspend(self) -> None:
+        pass
+
+    def close(self) -> None:
+        self._descriptor.drop()
+
+
+class Entries:
+    """The entries of a directory, read in chunks."""
+
+    __slots__ = ("_complete", "_cookie", "_descriptor", "_found", "_raw")
+
+    def __init__(self, descriptor: Descriptor) -> None:
+        self._descriptor = descriptor
+        self._raw = b""
+        self._found = entries(b"")
+        self._cookie = 0
+        self._complete = False
+
+    def next(self) -> tuple[str, str] | None:
+        while True:
+            for following, kind, begin, end in self._found:
+                self._cookie = following
+                name = self._raw[begin:end].decode(errors="replace")
+                if name not in {".", ".."}:
+                    return TYPE_NAMES.get(kind, "unknown"), name
+            if self._complete:
+                return None
+            files, number = self._descriptor.files, self._descriptor.number
+            self._raw, self._complete = files.entries(number, self._cookie)
+            self._found = entries(self._raw)
+
+    def drop(self) -> None:
+        self._descriptor.drop()

@@ -1,0 +1,129 @@
+"""The calls of Python guests that WASI lacks: permission bits, locks, pipes and local time.
+
+Only libc can map a descriptor or a path to a WASI resource. So a guest passes a command as a path to
+`readlink`, whose result is the reply, or to `open` for the commands that create a descriptor:
+
+    [PATH/]MARKER COMMAND ARGUMENT...
+
+Without a path, the command applies to the descriptor itself. Numbers are hexadecimal. The senders are
+`guest/runner/file_control.py` and `component/libc_corrections.py`.
+
+Invariants:
+
+1. No file has such a path, because the marker is longer than a file name may be.
+2. No command waits. A guest that wants a busy lock sleeps and tries again.
+3. Saved sessions keep sending the commands of their version, so a command never changes its meaning.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import TYPE_CHECKING, Any, Final, NoReturn
+
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.descriptors import Descriptor
+from wetware.wasm.wasi2.file_tree import FileTree
+from wetware.wasm.wasi2.file_types import ENXIO, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.wasi2.local_time import local_time
+
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller
+
+__all__ = ["MARKER", "MODE_TAG", "is_command", "open_special", "run"]
+
+MARKER: Final = "\x01" * 256
+MODE_TAG: Final = 0x6D6F6465
+"""Marks the upper half of a `metadata-hash-value` as permission bits. Other hosts put a hash there."""
+
+_NUMBER: Final = re.compile("[0-9a-f]{1,16}")
+_MAX_OFFSET: Final = (1 << 63) - 1
+_DONE: Final = "ok"
+_REQUIRED_FLAG: Final = {READ_LOCK: "read", WRITE_LOCK: "write"}
+
+
+def is_command(caller: Caller, path: str) -> bool:
+    """Return whether a path is a command. Only Python programs, which have a file tree, can send one."""
+    return MARKER in path and caller.handles.tree is not None
+
+
+def _number(text: str, maximum: int) -> int:
+    if not _NUMBER.fullmatch(text) or int(text, 16) > maximum:
+        raise FileError(abi.EINVAL)
+    return int(text, 16)
+
+
+def run(caller: Caller, at: Descriptor, request: str) -> str:
+    """Run a command, and return its reply. Raises `FileError`."""
+    before, _, command = request.partition(MARKER)
+    path = before.removesuffix("/") or None
+    files, number = at.files, at.number
+    match command.split(" ", 4):
+        case ["chmod", mode]:
+            files.set_mode(number, _number(mode, 0o7777), path)
+        case ["created", mode]:
+            files.set_creation_mode(number, _number(mode, 0o7777), path)
+        case ["umask", mask]:
+            for store in filter(None, (caller.handles.tree, caller.handles.files)):
+                store.umask = _number(mask, 0o777)
+        case ["flock", kind]:
+            files.lock_file(number, _number(kind, UNLOCKED))
+        case ["lock" | "test" as name, kind, start, length]:
+            wanted = _number(kind, UNLOCKED), _number(start, _MAX_OFFSET), _number(length, _MAX_OFFSET)
+            if name == "test":
+                return str(files.conflicting_lock(number, *wanted))
+            if wanted[0] != UNLOCKED and _REQUIRED_FLAG[wanted[0]] not in at.flags:
+                raise FileError(abi.EBADF)
+            files.lock_range(number, *wanted)
+        case ["blocking", value]:
+            at.blocking = bool(_number(value, 1))
+        case ["access"]:
+            return " ".join(sorted(at.flags & {"read", "write"})) or "none"
+        case ["describe"]:
+            return _describe(at)
+        case ["zone", moment, *zone]:
+            seconds = int.from_bytes(_number(moment, (1 << 64) - 1).to_bytes(8), signed=True)
+            return "{} {:d} {}".format(*local_time(" ".join(zone), seconds))
+        case _:
+            raise FileError(abi.EINVAL)
+    return _DONE
+
+
+def _describe(at: Descriptor) -> str:
+    """Return JSON with what reopens an in-memory file after a snapshot: path, rights, lock and blocking."""
+    if not isinstance(at.files, FileTree) or at.is_root:
+        return "null"
+    opened = at.files.opened(at.number)
+    state = at.files.path_of(at.number), opened.reads, opened.writes, opened.lock, at.blocking
+    return json.dumps(state, ensure_ascii=False)
+
+
+def open_special(caller: Caller, at: Descriptor, request: str) -> Descriptor:
+    """Run a command that creates a descriptor. Raises `FileError`."""
+    tree: FileTree = caller.handles.tree
+    match request.removeprefix(MARKER):
+        case "pipe":
+            return Descriptor(tree, tree.open_pipe(), frozenset({"read"}))
+        case "write-end" if isinstance(at.files, FileTree):
+            return Descriptor(tree, tree.open_pipe(at.number), frozenset({"write"}))
+        case "lost":
+            return Descriptor(_LOST_FILES, 0, frozenset({"read", "write"}))
+    raise FileError(abi.EINVAL)
+
+
+class _LostFiles:
+    """The store of descriptors that only reserve their numbers. Every call except `close` fails."""
+
+    roots = folders = ()
+
+    def close(self, _descriptor: int) -> None:
+        pass
+
+    def __getattr__(self, _name: str) -> Any:
+        return self._fail
+
+    def _fail(self, *_arguments: object, **_options: object) -> NoReturn:
+        raise FileError(ENXIO)
+
+
+_LOST_FILES: Final[Any] = _LostFiles()

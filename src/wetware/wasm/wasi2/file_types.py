@@ -1,0 +1,93 @@
+"""The errors, metadata and constants that granted directories and in-memory files have in common."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+__all__ = [
+    "DEFAULT_UMASK",
+    "EINTR",
+    "ENOLCK",
+    "ENXIO",
+    "FILETYPE_FIFO",
+    "MAX_PATH",
+    "READ_LOCK",
+    "TRANSFER",
+    "UNLOCKED",
+    "WRITE_LOCK",
+    "FileError",
+    "Stat",
+]
+
+TRANSFER: Final = 256 * 1024
+"""The maximum number of bytes that one call reads or writes."""
+MAX_PATH: Final = 4096
+DEFAULT_UMASK: Final = 0o022
+FILETYPE_FIFO: Final = 8
+"""The file type of pipes. WASI preview 1 has none, so this continues its numbers."""
+EINTR, ENOLCK, ENXIO = 27, 46, 60
+READ_LOCK, WRITE_LOCK, UNLOCKED = range(3)
+"""The kinds of file locks, numbered like `F_RDLCK`, `F_WRLCK` and `F_UNLCK` on Linux and in guests."""
+
+# errno of preview 1 -> error code of wasi:filesystem
+_CODES: Final = {
+    2: "access",
+    6: "would-block",
+    7: "already",
+    8: "bad-descriptor",
+    10: "busy",
+    16: "deadlock",
+    19: "quota",
+    20: "exist",
+    22: "file-too-large",
+    25: "illegal-byte-sequence",
+    26: "in-progress",
+    27: "interrupted",
+    28: "invalid",
+    29: "io",
+    31: "is-directory",
+    32: "loop",
+    33: "insufficient-memory",
+    34: "too-many-links",
+    35: "message-size",
+    37: "name-too-long",
+    43: "no-device",
+    44: "no-entry",
+    46: "no-lock",
+    48: "insufficient-memory",
+    51: "insufficient-space",
+    54: "not-directory",
+    55: "not-empty",
+    56: "not-recoverable",
+    59: "no-tty",
+    60: "no-such-device",
+    61: "overflow",
+    63: "not-permitted",
+    64: "pipe",
+    69: "read-only",
+    70: "invalid-seek",
+    74: "text-file-busy",
+    75: "cross-device",
+    76: "not-permitted",
+}
+
+
+class FileError(OSError):
+    """A failed file operation. `code` is its `wasi:filesystem` error code."""
+
+    def __init__(self, errno: int) -> None:
+        self.code = _CODES.get(errno, "unsupported")
+        super().__init__(0, self.code)
+
+
+class Stat:
+    """The metadata of a file: device, inode, preview 1 type, link count, size, and times in nanoseconds.
+
+    `mode` holds the permission bits, or None if they are unknown.
+    """
+
+    __slots__ = ("accessed", "changed", "device", "filetype", "links", "mode", "modified", "number", "size")
+
+    def __init__(self, fields: tuple[Any, ...]) -> None:
+        self.device, self.number, self.filetype, self.links, *rest = fields
+        self.size, self.accessed, self.modified, self.changed, self.mode = rest

@@ -1,0 +1,250 @@
+"""Permission bits and locks of files in granted directories, which WASI does not have.
+
+The engine does not reveal its descriptors. So each file that it opens is opened a second time here.
+
+Invariants:
+
+1. A second descriptor is used only if it refers to the same inode as the engine's, which is confined to the
+   granted directory.
+2. Locks are the kernel's, and belong to these descriptors rather than to the node's process. They exclude
+   other guests and native programs alike, and end with the guest, even if the node crashes.
+3. A guest cannot set the setuid or setgid bit, give write permission to the group or others, or change the
+   granted directory itself. The node's user keeps the access that it needs to read and remove the files.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import os
+import stat
+import struct
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.wasi import abi
+from wetware.wasm.wasi2.file_types import ENOLCK, READ_LOCK, UNLOCKED, WRITE_LOCK, FileError
+from wetware.wasm.wasi2.quick_stat import VISIBLE_MODE_BITS, file_number, open_beneath
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from wetware.wasm.wasi.setup import Directory
+
+__all__ = ["HostFiles"]
+
+MAX_LOCKED_RANGES: Final = 256
+"""The maximum number of byte ranges per file. Each takes kernel memory that no other limit counts."""
+
+_F_OFD_GETLK, _F_OFD_SETLK = 36, 37
+_FLOCK: Final = struct.Struct("@hhqqi4x")
+_FLOCK_OPERATIONS: Final = {READ_LOCK: fcntl.LOCK_SH, WRITE_LOCK: fcntl.LOCK_EX, UNLOCKED: fcntl.LOCK_UN}
+_ERRORS: Final = {
+    errno.EAGAIN: abi.EAGAIN,
+    errno.EACCES: abi.EACCES,
+    errno.EBADF: abi.EBADF,
+    errno.EINVAL: abi.EINVAL,
+    errno.ENOLCK: ENOLCK,
+    errno.EOVERFLOW: abi.EINVAL,
+    errno.EPERM: abi.EPERM,
+    errno.EROFS: abi.EROFS,
+}
+
+
+@dataclass(slots=True)
+class _File:
+    """A second descriptor.
+
+    Attributes:
+        descriptor: The node's descriptor.
+        number: The file's `file_number`.
+        grant: The granted directory that it was opened in.
+        writes: Whether it is open for writing.
+        flocked: Whether it may hold a lock on the whole file.
+        ranges: The latest lock kind of each (start, length), in the order of the calls.
+    """
+
+    descriptor: int
+    number: int
+    grant: Directory
+    writes: bool = False
+    flocked: bool = False
+    ranges: dict[tuple[int, int], int] = field(default_factory=dict)
+
+
+@contextlib.contextmanager
+def _as_file_error() -> Iterator[None]:
+    try:
+        yield
+    except FileError:
+        raise
+    except OSError as error:
+        raise FileError(_ERRORS.get(error.errno or 0, abi.EIO)) from None
+
+
+def _number_of(found: os.stat_result) -> int:
+    return file_number(found.st_dev, found.st_ino)
+
+
+def _set_range(file: _File, kind: int, start: int, length: int) -> None:
+    fcntl.fcntl(file.descriptor, _F_OFD_SETLK, _FLOCK.pack(kind, os.SEEK_SET, start, length, 0))
+
+
+class HostFiles:
+    """The second descriptors of one process, keyed by the engine's descriptors.
+
+    Args:
+        roots: The granted directories, by the engine's descriptor.
+    """
+
+    __slots__ = ("_files", "_range_holders", "_roots", "_verified")
+
+    def __init__(self, roots: Mapping[int, Directory]) -> None:
+        self._roots = roots
+        self._files: dict[int, _File] = {}
+        self._verified: set[int] = set()
+        # As POSIX requires, all of a process's descriptors for a file share their range locks. SQLite
+        # locks through one connection's descriptor, and unlocks through another's.
+        self._range_holders: dict[int, _File] = {}
+
+    def _find(self, descriptor: int) -> _File | None:
+        if descriptor in self._roots and descriptor not in self._files:
+            grant = self._roots[descriptor]
+            with contextlib.suppress(OSError):
+                opened = os.open(grant.host, os.O_RDONLY | os.O_DIRECTORY)
+                self._files[descriptor] = _File(opened, _number_of(os.fstat(opened)), grant)
+        return self._files.get(descriptor)
+
+    def open(self, descriptor: int, directory: int, path: str, *, write: bool) -> None:
+        """Open the file that the engine has just opened. If that fails, it supports no modes or locks."""
+        base = self._find(directory)
+        if base is None:
+            return
+        for access in (os.O_RDWR, os.O_WRONLY) if write else (os.O_RDONLY,):
+            with contextlib.suppress(OSError):
+                # Without O_NONBLOCK, a FIFO that has just replaced the file would block this thread.
+                opened = open_beneath(base.descriptor, path, access | os.O_NONBLOCK | os.O_NOCTTY)
+                self._files[descriptor] = _File(opened, _number_of(os.fstat(opened)), base.grant, write)
+                return
+
+    def close(self, descriptor: int, *, keep_locks: bool = False) -> None:
+        """Close a file. As on Linux, that releases all of the process's range locks on it."""
+        self._verified.discard(descriptor)
+        file = self._files.pop(descriptor, None)
+        if file is None:
+            return
+        # Closing alone would keep the locks while a child that the node is starting shares the descriptor.
+        with contextlib.suppress(OSError):
+            if not keep_locks and (holder := self._range_holders.pop(file.number, None)):
+                holder.ranges.clear()
+                _set_range(holder, UNLOCKED, 0, 0)
+            if file.flocked:
+                fcntl.flock(file.descriptor, fcntl.LOCK_UN)
+        with contextlib.suppress(OSError):
+            os.close(file.descriptor)
+
+    def release(self) -> None:
+        """Close all files, because the process has ended."""
+        for descriptor in list(self._files):
+            self.close(descriptor)
+
+    def verify(self, descriptor: int, number: int) -> int | None:
+        """Compare a file with the engine's `number`. Return its permission bits, or None if it differs."""
+        file = self._find(descriptor)
+        if file is None or file.number != number:
+            return None
+        self._verified.add(descriptor)
+        try:
+            return os.fstat(file.descriptor).st_mode & VISIBLE_MODE_BITS
+        except OSError:
+            return None
+
+    def is_verified(self, descriptor: int) -> bool:
+        """Return whether `verify` has succeeded, which the methods that change modes and locks require."""
+        return descriptor in self._verified
+
+    # --- modes
+    def mode_at(self, directory: int, path: str, number: int, *, follow: bool) -> int | None:
+        """Return the permission bits of the file at a path, or None unless it has the engine's `number`."""
+        base = self._find(directory)
+        if base is None:
+            return None
+        try:
+            found = os.stat(path.encode(errors="replace"), dir_fd=base.descriptor, follow_symlinks=follow)
+        except (OSError, ValueError):
+            return None
+        return found.st_mode & VISIBLE_MODE_BITS if _number_of(found) == number else None
+
+    def set_mode(self, descriptor: int, mode: int) -> None:
+        """Change a file's permission bits as far as invariant 3 allows. Raises `FileError`."""
+        file = self._files[descriptor]
+        if not file.grant.writable or mode & (stat.S_ISUID | stat.S_ISGID):
+            raise FileError(abi.EPERM)
+        # No error, because `shutil.copytree` sets the mode of its destination.
+        if any(root and root.number == file.number for root in map(self._find, self._roots)):
+            return
+        with _as_file_error():
+            before = os.fstat(file.descriptor).st_mode
+            mode &= before | ~(stat.S_IWGRP | stat.S_IWOTH)
+            mode |= stat.S_IRWXU if stat.S_ISDIR(before) else stat.S_IRUSR
+            # On a directory, the setgid bit only selects the group of new files. Shared volumes rely on it.
+            os.fchmod(file.descriptor, mode | (before & stat.S_ISGID if stat.S_ISDIR(before) else 0))
+
+    # --- locks
+    def lock_file(self, descriptor: int, kind: int) -> None:
+        """Take or release a lock like `flock`, without waiting. Raises `FileError`."""
+        file = self._files[descriptor]
+        file.flocked = True
+        with _as_file_error():
+            fcntl.flock(file.descriptor, _FLOCK_OPERATIONS[kind] | fcntl.LOCK_NB)
+
+    def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
+        """Lock or unlock bytes like `F_SETLK`. A length of 0 has no end. Raises `FileError`."""
+        file = self._files[descriptor]
+        holder = self._range_holders.setdefault(file.number, file)
+        unlocks_all = (kind, start, length) == (UNLOCKED, 0, 0)
+        if (
+            len(holder.ranges) >= MAX_LOCKED_RANGES
+            and (start, length) not in holder.ranges
+            and not unlocks_all
+        ):
+            raise FileError(ENOLCK)
+        with _as_file_error():
+            if kind == WRITE_LOCK and file.writes and not holder.writes:
+                _move_read_locks(holder, file)
+                holder = self._range_holders[file.number] = file
+            _set_range(holder, kind, start, length)
+        if kind == UNLOCKED:  # forget the ranges that it covers
+            holder.ranges = {
+                (at, size): each
+                for (at, size), each in holder.ranges.items()
+                if at < start or (length and (not size or at + size > start + length))
+            }
+            if not any(
+                (not length or at < start + length) and (not size or start < at + size)
+                for at, size in holder.ranges
+            ):
+                return
+        holder.ranges.pop((start, length), None)
+        holder.ranges[start, length] = kind
+
+    def conflicting_lock(self, descriptor: int, kind: int, start: int, length: int) -> int:
+        """Return the kind of another process's conflicting lock, or `UNLOCKED`. Raises `FileError`."""
+        file = self._files[descriptor]
+        holder = self._range_holders.get(file.number, file)
+        with _as_file_error():
+            found = fcntl.fcntl(holder.descriptor, _F_OFD_GETLK, _FLOCK.pack(kind, 0, start, length, 0))
+        return int(_FLOCK.unpack(found)[0])
+
+
+def _move_read_locks(old: _File, new: _File) -> None:
+    """Move range locks to a descriptor that can also take write locks, without releasing them meanwhile."""
+    try:
+        for (start, length), kind in old.ranges.items():
+            _set_range(new, kind, start, length)
+    except OSError:
+        _set_range(new, UNLOCKED, 0, 0)
+        raise
+    _set_range(old, UNLOCKED, 0, 0)
+    new.ranges, old.ranges = old.ranges, {}

@@ -1,0 +1,291 @@
+"""Files in the sandbox, compared with Linux: random operations, permission bits, locks and SQLite."""
+
+import fcntl
+import os
+import random
+import sqlite3
+import stat
+from contextlib import closing
+from pathlib import Path
+
+import file_operations
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Dir
+
+pytestmark = PYTHON_GUESTS
+
+LONG = {"cpu": "300s", "deadline": "380s"}
+APPLY = Path(file_operations.__file__).read_text()
+PATHS = [*"abc" * 5, "a/", "b/", "c/", "a/b", "a/c", "b/a", "a/b/", "a/../b"]
+NAMES = [*file_operations.OPERATIONS, *["write", "mkdir", "symlink", "open", "open", "flock", "flock"] * 2]
+CONNECT = "import os, sqlite3\ndb = sqlite3.connect('/data/a.db', timeout=0, isolation_level=None)\n"
+
+
+@pytest.fixture(autouse=True)
+def usual_umask():
+    before = os.umask(0o022)
+    yield
+    os.umask(before)
+
+
+@pytest.fixture
+def dirs(tmp_path):
+    return [Dir(tmp_path, "/data", writable=True)]
+
+
+@pytest.fixture
+def database(tmp_path):
+    """A connection of this process to the database that `CONNECT` opens."""
+    with closing(sqlite3.connect(tmp_path / "a.db", timeout=0, isolation_level=None)) as connection:
+        connection.executescript("create table t(x); insert into t values (1), (2)")
+        yield connection
+
+
+async def value_of(python, source, **options):
+    result = await python.run(source, **options)
+    assert result.ok, result.stderr
+    return result.value
+
+
+def history(seed):
+    chance = random.Random(seed)
+    return [[chance.choice(NAMES), *chance.choices(PATHS, k=2), chance.randrange(1000)] for _ in range(50)]
+
+
+@pytest.mark.parametrize(
+    ("top", "seeds"),
+    [
+        ("/tmp", range(20)),
+        ("/data", range(8)),
+        pytest.param("/tmp", range(20, 2000), marks=pytest.mark.nightly),
+        pytest.param("/data", range(8, 1000), marks=pytest.mark.nightly),
+    ],
+)
+async def test_random_file_operations_match_linux(node, tmp_path, dirs, top, seeds):
+    source = APPLY + "\n[apply(f'{top}/guest{seed}', steps) for seed, steps in histories]"
+    histories = [[seed, history(seed)] for seed in seeds]
+    found = await value_of(node, source, values={"histories": histories, "top": top}, dirs=dirs, limits=LONG)
+    differences = []
+    for (seed, steps), outcomes in zip(histories, found, strict=True):
+        expected = file_operations.apply(tmp_path / f"native{seed}", steps)
+        rows = enumerate(zip(steps, outcomes, expected, strict=True))
+        differences += [f"seed {seed}, step {at}: {row}" for at, row in rows if row[1] != row[2]][:1]
+    assert not differences, "\n".join(differences)
+
+
+async def test_modes_in_a_granted_directory_stay_safe(node, tmp_path, dirs):
+    tmp_path.chmod(0o700)
+    source = """
+import os, tempfile
+os.chdir("/data")
+os.mkdir("folder")
+for name, mode in ("open", 0o777), ("closed", 0), ("setuid", 0o4755), ("setgid", 0o2755):
+    open(name, "w").close()
+    try:
+        os.chmod(name, mode)
+    except PermissionError:
+        print(name)
+os.chmod("folder", 0o500)
+os.chmod("/data", 0o755)
+os.rename(tempfile.mkstemp(dir=".")[1], "private")
+"""
+    result = await node.run(source, dirs=dirs)
+    assert (result.ok, result.stdout.split()) == (True, ["setuid", "setgid"]), result.stderr
+    modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in (tmp_path, *tmp_path.iterdir())}
+    assert modes == {
+        tmp_path.name: 0o700,
+        "folder": 0o700,
+        "private": 0o600,
+        "open": 0o755,
+        "closed": 0o400,
+        "setuid": 0o644,
+        "setgid": 0o644,
+    }
+
+
+@pytest.mark.parametrize(("name", "writable"), [("file", False), ("link", True), ("../outside", True)])
+async def test_chmod_cannot_leave_the_writable_directory(node, tmp_path, name, writable):
+    (tmp_path / "in").mkdir()
+    files = tmp_path / "outside", tmp_path / "in/file"
+    for file in files:
+        file.touch(0o600)
+    (tmp_path / "in/link").symlink_to("../outside")
+    dirs = [Dir(tmp_path / "in", "/data", writable=writable)]
+    result = await node.run(f"import os\nos.chmod('/data/{name}', 0o644)", dirs=dirs)
+    assert "PermissionError" in result.stderr
+    assert [stat.S_IMODE(file.stat().st_mode) for file in files] == [0o600, 0o600]
+
+
+async def test_archive_keeps_modes_when_packed_and_unpacked(node):
+    source = """
+import os, tarfile
+os.close(os.open("run.sh", os.O_CREAT | os.O_WRONLY, 0o750))
+with tarfile.open("all.tar", "w") as archive:
+    archive.add("run.sh")
+tarfile.open("all.tar").extractall("out")
+os.stat("out/run.sh").st_mode & 0o777
+"""
+    assert await value_of(node, source) == 0o750
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_flock_excludes_other_processes_until_its_process_ends(node, tmp_path, dirs, isolation):
+    take = (
+        "import fcntl, os\nfile = open('/data/lock', 'w')\nfcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)\n"
+    )
+    with (tmp_path / "lock").open("w") as native:
+        async with node.interpreter(dirs=dirs, isolation=isolation) as python:
+            await value_of(python, f"{take}fcntl.lockf(file, fcntl.LOCK_EX)\nos.chmod('/data/lock', 0o600)")
+            assert "BlockingIOError" in (await node.run(take, dirs=dirs)).stderr
+            for lock in fcntl.flock, fcntl.lockf:
+                with pytest.raises(BlockingIOError):
+                    lock(native, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        await value_of(node, take.replace(" | fcntl.LOCK_NB", ""), dirs=dirs)
+    assert stat.S_IMODE((tmp_path / "lock").stat().st_mode) == 0o600
+
+
+@pytest.mark.slow
+async def test_number_of_locked_ranges_is_limited(node, dirs):
+    source = """
+import errno, fcntl
+file = open("/data/lock", "w")
+for at in range(600):
+    fcntl.lockf(file, fcntl.LOCK_EX, 1, at)
+    fcntl.lockf(file, fcntl.LOCK_UN, 1, at)
+try:
+    for at in range(600):
+        fcntl.lockf(file, fcntl.LOCK_EX, 1, 2 * at)
+except OSError as error:
+    print(at, errno.errorcode[error.errno])
+"""
+    assert (await node.run(source, dirs=dirs)).stdout == "256 ENOLCK\n"
+
+
+@pytest.mark.parametrize("top", ["/tmp", "/data"])
+async def test_connections_of_one_process_lock_like_on_linux(node, tmp_path, dirs, top):
+    source = """
+import sqlite3
+sqlite3.connect(path).executescript("create table t(x); insert into t values (1), (2), (3)")
+uris = [f"file:{path}?mode=ro", path, path]
+connections = [sqlite3.connect(uri, timeout=0, isolation_level=None, uri=True) for uri in uris]
+outcomes = []
+for number, statement in steps:
+    try:
+        outcomes.append([list(row) for row in connections[number].execute(statement)])
+    except sqlite3.OperationalError as error:
+        outcomes.append(str(error))
+for connection in connections:
+    connection.close()
+outcomes
+"""
+    statements = ["begin", "begin immediate", "begin exclusive", "commit", "commit", "rollback"]
+    statements += ["select sum(x) from t", "insert into t values (1)"] * 2
+    chance = random.Random(1)
+    steps = [[0, "begin"], [0, "select * from t"], [1, "begin immediate"]]
+    steps += [[chance.randrange(3), chance.choice(statements)] for _ in range(150)]
+    steps = [
+        [number, sql] for number, sql in steps if number or sql.split()[-1] not in ("immediate", "exclusive")
+    ]
+    native = {"path": str(tmp_path / "native.db"), "steps": steps}
+    exec(source, native)
+    found = await value_of(node, source, values={"path": f"{top}/a.db", "steps": steps}, dirs=dirs)
+    assert found == native["outcomes"]
+
+
+async def test_threads_wait_for_each_others_transactions(node):
+    source = """
+import sqlite3, time
+from concurrent.futures import ThreadPoolExecutor
+sqlite3.connect("a.db").executescript("create table t(x); insert into t values (0)")
+
+def increment(_):
+    db = sqlite3.connect("a.db", timeout=60, isolation_level=None)
+    db.execute("begin immediate")
+    [(count,)] = db.execute("select x from t")
+    time.sleep(0.002)
+    db.execute("update t set x = ?", [count + 1])
+    db.execute("commit")
+    return count
+
+with ThreadPoolExecutor(3) as pool:
+    counts = sorted(pool.map(increment, range(6)))
+counts
+"""
+    assert await value_of(node, source) == list(range(6))
+
+
+async def test_database_in_a_granted_directory_is_shared_with_runs_and_native_programs(node, dirs, database):
+    total = "db.execute('select sum(x) from t').fetchone()[0]"
+    async with node.interpreter(dirs=dirs) as writer, node.interpreter(dirs=dirs) as reader:
+        await value_of(writer, f"{CONNECT}db.execute('begin')\ndb.execute('insert into t values (4)')")
+        assert await value_of(reader, f"{CONNECT}db.execute('begin')\n{total}") == 3
+        with pytest.raises(sqlite3.OperationalError, match="locked"):
+            database.execute("insert into t values (8)")
+        assert "locked" in (await writer.run("db.execute('commit')")).stderr
+        await value_of(reader, "db.execute('commit')")
+        await value_of(writer, "db.execute('commit')")
+        database.execute("insert into t values (8)")
+        assert await value_of(reader, total) == 15
+
+
+async def test_transaction_of_an_ended_process_is_rolled_back(node, tmp_path, dirs, database):
+    spill = "pragma cache_size = 1; begin; delete from t; insert into t values (zeroblob(200000))"
+    await node.run(
+        f"{CONNECT}db.executescript({spill!r})\nos.mkdir('/data/a.db.lock')\nos._exit(1)", dirs=dirs
+    )
+    assert (tmp_path / "a.db").stat().st_size > 100_000  # the changes have reached the file
+    assert await value_of(node, f"{CONNECT}db.execute('select x from t').fetchall()", dirs=dirs) == [[1], [2]]
+    assert database.execute("pragma integrity_check").fetchall() == [("ok",)]
+    assert (tmp_path / "a.db.lock").is_dir()
+
+
+async def test_lock_directory_of_an_earlier_sqlite_excludes_others_and_ends_with_it(
+    node, tmp_path, dirs, database
+):
+    lock = "import os\nfile = open('/data/a.db', 'r+b')\nos.mkdir('/data/a.db.lock')"
+    count = f"{CONNECT}db.execute('select count(*) from t').fetchone()[0]"
+    async with node.interpreter(dirs=dirs) as earlier, node.interpreter(dirs=dirs) as python:
+        await value_of(python, f"{CONNECT}db.execute('begin immediate')")
+        assert "FileExistsError" in (await earlier.run(lock)).stderr
+        await value_of(python, "db.execute('commit')")
+        await value_of(earlier, "os.mkdir('/data/a.db.lock')")
+        assert "locked" in (await python.run(count)).stderr
+    assert await value_of(node, f"{count.replace('timeout=0', 'timeout=60')}", dirs=dirs) == 2
+    assert not (tmp_path / "a.db.lock").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("isolation", ["shared", "process"])
+async def test_fork_keeps_modes_locks_and_pipes_and_closes_granted_databases(node, dirs, database, isolation):
+    begin = f"""{CONNECT}
+import fcntl
+db.executescript("begin; insert into t values (4)")
+os.umask(0o077)
+os.mkdir("folder")
+held = open("moved", "w")
+fcntl.flock(held, fcntl.LOCK_EX)
+os.rename("moved", "folder/file")
+os.link("folder/file", "link")
+reader, writer = os.pipe()
+os.set_blocking(reader, False)
+os.write(writer, b"unread")
+"""
+    check = """
+print("shared", file=held, flush=True)
+open("new", "w").close()
+modes = [os.stat(name).st_mode & 0o777 for name in ("folder", "link", "new")]
+[open("link").read(), os.read(reader, 9), *modes]
+"""
+    async with node.interpreter(dirs=dirs, isolation=isolation) as python:
+        await value_of(python, begin)
+        async with (await python.fork(1))[0] as fork:
+            assert await value_of(fork, check) == ["shared\n", b"unread", 0o700, 0o600, 0o600]
+            for source in "os.read(reader, 1)", "fcntl.flock(open('link'), fcntl.LOCK_SH | fcntl.LOCK_NB)":
+                assert "BlockingIOError" in (await fork.run(source)).stderr
+            assert "closed database" in (await fork.run("db.execute('commit')")).stderr
+            assert "locked" in (await fork.run(f"{CONNECT}db.execute('delete from t')")).stderr
+            await value_of(python, "db.execute('commit')")
+            await value_of(fork, "db.execute('insert into t values (8)')")
+    assert database.execute("select sum(x) from t").fetchall() == [(15,)]
