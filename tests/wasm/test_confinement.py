@@ -23,13 +23,14 @@ from wetware.wasm.limits import Limits
 
 read_only, writable, port, granted = json.loads(sys.argv[1])
 opened = socket.socket()
-directories = [Directory(path, "/x", path == writable) for path in (read_only, writable) if granted]
+directories = [Directory(path, "/x", path == writable) for path in (read_only, writable) if granted and path]
 
 attempts = {
     "read what was granted": lambda: open(f"{read_only}/file").read(),
-    "write where that was granted": lambda: open(f"{writable}/new", "w").write("new"),
+    "write where that was granted": lambda: open(f"{writable or read_only}/new", "w").write("new"),
     "write where it was not": lambda: open(f"{read_only}/new", "w"),
     "read beside": lambda: open(f"{read_only}/../beside").read(),
+    "change a mode": lambda: os.fchmod(os.open(f"{writable or read_only}/file", os.O_RDONLY), 0o600),
     "connect": lambda: opened.connect(("127.0.0.1", port)),
     "open a socket": socket.socket,
     "start a program": lambda: os.execv("/bin/true", ["true"]),
@@ -73,8 +74,15 @@ def test_confined_process_can_access_only_its_grants(tmp_path, port):
     assert done_by(tmp_path / "read-only", tmp_path / "writable", port, granted=True) == [
         "read what was granted",
         "write where that was granted",
+        "change a mode",
         "take memory",
     ]
+
+
+@pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
+def test_modes_cannot_be_changed_without_a_writable_directory(tmp_path, port):
+    (tmp_path / "file").write_text("content")
+    assert done_by(tmp_path, "", port, granted=True) == ["read what was granted", "take memory"]
 
 
 def test_no_file_can_be_opened_without_directories(tmp_path, port):

@@ -64,7 +64,7 @@ def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> No
     # The order matters: earlier threads would keep their file access, and later none can be created.
     restrict_files(task.directories)
     make_threads()
-    restrict_calls(files=bool(task.directories))
+    restrict_calls(files=bool(task.directories), writable=any(each.writable for each in task.directories))
 
 
 def _set_rlimits(task: Task) -> None:

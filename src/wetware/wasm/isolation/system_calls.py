@@ -95,10 +95,14 @@ _FILE_SYSCALLS: Final = {
     "preadv2": (327, 286),
     "pwritev2": (328, 287),  # wasmtime uses it to append
     "flock": (73, 32),
-    "fchmod": (91, 52),  # not `fchmodat`: Landlock does not restrict it, so it would reach every file
     "faccessat": (269, 48),
     "faccessat2": (439, 439),
 }
+_FCHMOD: Final = (91, 52)
+"""Allowed only with a writable directory, because Landlock does not restrict changes of modes.
+
+For the same reason `fchmodat` is never allowed: it would reach every file.
+"""
 _MMAP: Final = (9, 222)
 _MPROTECT: Final = (10, 226)
 _CLONE: Final = (56, 220)
@@ -125,10 +129,12 @@ _SECCOMP_SET_MODE_FILTER: Final = 1
 _SECCOMP_FILTER_FLAG_TSYNC: Final = 1
 
 
-def filter_program(machine: str, pid: int, *, files: bool) -> bytes:
+def filter_program(machine: str, pid: int, *, files: bool, writable: bool = False) -> bytes:
     """Return the filter for an architecture and process. Raises `KeyError` for an unknown architecture."""
     column, audit = _MACHINES[machine]
     allowed = [numbers[column] for numbers in (_BASE_SYSCALLS | (_FILE_SYSCALLS if files else {})).values()]
+    if writable:
+        allowed.append(_FCHMOD[column])
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _ERROR | _EPERM)
     # The calls whose arguments are checked: their numbers, and the instructions that decide them.
     closer = [
@@ -171,13 +177,14 @@ def filters_calls() -> bool:
     return platform.machine() in _MACHINES
 
 
-def restrict_calls(*, files: bool) -> bool:
+def restrict_calls(*, files: bool, writable: bool = False) -> bool:
     """Restrict all threads of this process to the listed calls. Return False if unsupported.
 
-    `files` permits opening and modifying files. The process must have set `no_new_privs` first.
+    `files` permits opening and modifying files, and `writable` changing their modes. The process must have
+    set `no_new_privs` first.
     """
     try:
-        program = filter_program(platform.machine(), os.getpid(), files=files)
+        program = filter_program(platform.machine(), os.getpid(), files=files, writable=writable)
     except KeyError:
         return False
     code = ctypes.create_string_buffer(program, len(program))
