@@ -22,7 +22,7 @@ TARGET += ["-mllvm", "-wasm-use-legacy-eh=false", "-mllvm", "-wasm-enable-sjlj"]
 # With another ABI version, the names would still match, but `std::string` would have another layout.
 CXX = ["-Wno-macro-redefined", "-U_LIBCPP_ABI_NAMESPACE", "-D_LIBCPP_ABI_NAMESPACE=__2"]
 CXX += ["-U_LIBCPP_ABI_VERSION", "-D_LIBCPP_ABI_VERSION=2"]
-# `std::mutex` and `std::ifstream`. The interpreter's pthread functions assume a single thread.
+# `std::mutex` and `std::ifstream`. The interpreter provides the pthread functions.
 CXX += ["-U_LIBCPP_HAS_THREADS", "-D_LIBCPP_HAS_THREADS=1", "-D_LIBCPP_HAS_THREAD_API_PTHREAD=1"]
 CXX += ["-U_LIBCPP_HAS_FILESYSTEM", "-D_LIBCPP_HAS_FILESYSTEM=1"]
 LINK = ["wasm-ld", "-shared", "--experimental-pic", "--unresolved-symbols=import-dynamic", "--strip-all"]

@@ -1,12 +1,13 @@
 """Python threads in runs, sessions and isolated processes, and the limits that apply to them."""
 
 import asyncio
+import urllib.request
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
 from threaded_programs import PRELUDE, PROGRAMS
 
-from wetware import Limits, Node
+from wetware import Limits, Node, Serve
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Trapped
 from wetware.wasm.threads import DEADLOCK_MESSAGE
@@ -118,6 +119,28 @@ others = pool.map(call, [4, 5]) if all(pool.map(call, [1, 2, 3])) else ()
 [call(6), *others]"""
     result = await node.run(PRELUDE + source, capabilities={"double": double})
     assert (result.stderr, result.value) == ("", [12, 8, 10])
+
+
+@BOTH_WAYS
+async def test_web_application_answers_while_another_request_blocks_in_a_thread(node, tmp_path, where):
+    source = """
+pool, arrived = ThreadPoolExecutor(), threading.Barrier(2)
+async def app(scope, receive, send):
+    if scope["type"] == "http":
+        index = await asyncio.get_running_loop().run_in_executor(pool, arrived.wait)
+        await send({"type": "http.response.start", "status": 200, "headers": []})
+        await send({"type": "http.response.body", "body": b"%d" % index})"""
+    (tmp_path / "app.py").write_text(PRELUDE + source)
+    process = await node.spawn(tmp_path / "app.py", serve=Serve("127.0.0.1:0", answer="200s"), **where)
+    assert await process.site.ready()
+
+    def get():
+        with urllib.request.urlopen(process.site.address) as response:
+            return response.read()
+
+    assert sorted(await asyncio.gather(asyncio.to_thread(get), asyncio.to_thread(get))) == [b"0", b"1"]
+    await process.site.drain()
+    assert await process.monitor() == Exited(0)
 
 
 # --- limits ---

@@ -210,6 +210,8 @@ class _HostSelector(selectors.BaseSelector):
 class GuestLoop(asyncio.SelectorEventLoop):
     """The event loop of a guest."""
 
+    _default_executor: Any  # private to asyncio
+
     def __init__(self) -> None:
         self._host = _HostSelector()
         self._step: asyncio.Handle | None = None  # the callback that is running

@@ -383,8 +383,9 @@ class Fiber:
                 self._create()
             elif self.interrupt is not None:
                 self.interrupted()
-            if self.threads is not None:
-                return self.threads.advance(until)
+            threads = self.threads
+            if threads is not None:
+                return threads.advance(until)
             while True:
                 attempt = self.attempt
                 if attempt is not None:

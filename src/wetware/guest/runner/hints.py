@@ -31,7 +31,7 @@ _NATIVE_FILE = re.compile(r"\.(so|pyd|dylib)(\.\d+)*$")
 _SOCKETS = re.compile(
     r"(^|/)(socket|ssl|socketserver|asyncio/(base_events|selector_events|sslproto)|http/client)\.py$"
 )
-_PROCESSES = re.compile(r"(^|/)(subprocess|multiprocessing/.*|concurrent/futures/process|pty)\.py$")
+_PROCESSES = re.compile(r"(^|/)(subprocess|multiprocessing/(?!pool\.).*|pty)\.py$")  # pools run on threads
 _STUBS = re.compile(r"(^|/)runner/stubs/\w+\.py$")
 _PROCESS_CALLS = re.compile(
     r"module 'os' has no attribute '(system|fork|forkpty|popen|exec\w*|spawn\w*|posix_spawn\w*|kill)'"

@@ -70,7 +70,7 @@ class Writer:
         self._slow_write_timer: asyncio.TimerHandle | None = None
         self._last_warning = -math.inf
         if _HAS_THREADS and not in_memory:
-            from wetware.raft.node.log_thread import LogThread  # there are no threads in guests
+            from wetware.raft.node.log_thread import LogThread  # guests write inline
 
             self._thread = LogThread(loop, self._on_thread_write_done, name)
 
