@@ -147,7 +147,7 @@ async def app(scope, receive, send):
 async def test_threads_count_against_the_memory_limit(node):
     source = "never = threading.Event()\nwhile True: start(never.wait, daemon=True); print(end='.')"
     result = await node.run(PRELUDE + source, limits=Limits(memory="64MiB"))
-    assert 5 < len(result.stdout) < 25
+    assert 3 < len(result.stdout) < 25
     assert "RuntimeError: can't start new thread\nhint: each thread needs about 1 MiB" in result.stderr
 
 

@@ -174,8 +174,9 @@ def test_thread_cannot_grow_its_tables_beyond_what_it_is_charged_for(start):
 
 
 def test_threads_count_against_the_memory_limit(start):
-    fiber = start(f"(loop $again (br_if $again {SPAWN})) {WAIT}", FOREVER, "(memory 4)", memory=8 << 20)
-    assert 5 < fiber.threads.count < (6 << 20) / (threads.INSTANCE_BYTES + 4 * PAGE)
+    fiber = start(f"(loop $again (br_if $again {SPAWN})) {WAIT}", FOREVER, "(memory 4)", memory=12 << 20)
+    assert 5 < fiber.threads.count < (7 << 20) / (threads.INSTANCE_BYTES + 4 * PAGE)
+    assert fiber.max_memory - fiber.memory_bytes > threads.HEADROOM_BYTES - 4 * PAGE
 
 
 def test_ended_threads_are_refunded(start):

@@ -41,6 +41,8 @@ MAX_THREADS: Final = 512
 """The maximum number of threads in a process, besides the main thread."""
 INSTANCE_BYTES: Final = 256 << 10
 """The memory that a thread is charged for the engine's state of its instance, excluding tables."""
+HEADROOM_BYTES: Final = 3 << 20
+"""The memory that must be left to create a thread. `Thread.start` hangs if its thread runs out early."""
 MAX_SHARE_OF_MAPS: Final = 0.75
 """The share of the node's memory maps above which threads are refused, so that processes can still start."""
 DEADLOCK_MESSAGE: Final = (
@@ -144,6 +146,7 @@ class Threads:
             self.count >= MAX_THREADS
             or self.memory is None
             or MAPS.used + self._maps_per_thread > MAPS.allowed * MAX_SHARE_OF_MAPS
+            or fiber.memory_bytes + size + HEADROOM_BYTES > fiber.max_memory
             or not fiber.take_memory(size)
         ):
             return False
