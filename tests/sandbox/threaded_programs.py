@@ -88,6 +88,12 @@ file = open("/tmp/shared", "w")
 start(file.write, "text").join(); start(file.close).join(); print(open("/tmp/shared").read())""",
         "text",
     ),
+    "pipe between threads": (
+        """
+reader, writer = (open(descriptor, mode) for descriptor, mode in zip(os.pipe(), ("rb", "wb")))
+start(lambda: (writer.write(bytes(200_000)), writer.close())); print(len(reader.read()))""",
+        "200000",
+    ),
     "exit waits for threads, but not for daemons": (
         """
 import atexit

@@ -79,7 +79,11 @@ class Program(PythonProgram):
         return call.begin(fiber.context, instance, [b"go-on"], error)
 
 
-@pytest.fixture(scope="module", params=[False, True], ids=["bounds checks", "guard pages"])
+@pytest.fixture(
+    scope="module",
+    params=[False, pytest.param(True, marks=pytest.mark.slow)],
+    ids=["bounds checks", "guard pages"],
+)
 def linkage(request):
     engine = Engine(memories=ImageMemories(), worker=request.param)
     return ComponentLinkage(engine)
