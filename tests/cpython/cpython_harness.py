@@ -1,0 +1,66 @@
+"""Runs one of CPython's test modules, in the sandbox or natively, and prints a line per event.
+
+Usage: cpython_harness.py LIBRARY MODULE [TEST_TO_OMIT ...]
+"""
+
+import importlib
+import json
+import os
+import signal
+import sys
+import sysconfig
+import unittest
+
+MAX_NATIVE_TEST_SECONDS = 4
+
+
+def emit(outcome, name, details="", write=os.write, dumps=json.dumps):
+    """Write past `sys.stdout`, with functions that the tests cannot replace."""
+    write(1, f"\n@@@{dumps([outcome, name.removeprefix('test.'), details])}\n".encode())
+
+
+class Reporter(unittest.TestResult):
+    def startTest(self, test):  # noqa: N802 - unittest's names
+        emit("start", test.id())
+        if hasattr(signal, "setitimer"):  # natively; the sandbox has its own CPU limit
+            signal.setitimer(signal.ITIMER_PROF, MAX_NATIVE_TEST_SECONDS)
+
+    def addSuccess(self, test):  # noqa: N802
+        emit("pass", test.id())
+
+    def addSkip(self, test, reason):  # noqa: N802
+        emit("skip", test.id(), str(reason))
+
+    def addError(self, test, err):  # noqa: N802
+        emit("fail", test.id(), self._exc_info_to_string(err, test)[-1500:])
+
+    addFailure = addError  # noqa: N815
+
+    def addSubTest(self, test, _subtest, err):  # noqa: N802
+        if err is not None:
+            self.addError(test, err)
+
+
+def cases_in(suite):
+    for each in suite:
+        yield from cases_in(each) if isinstance(each, unittest.TestSuite) else [each]
+
+
+def main(library, module, *omitted):
+    sys.path.insert(0, library)
+    sys.dont_write_bytecode = True
+    # In the sandbox's build this has an unbalanced quote, and `test.support` could not parse it.
+    sysconfig.get_config_vars()["CONFIG_ARGS"] = ""
+    support = importlib.import_module("test.support")
+    support.use_resources, support.verbose = {}, 0
+    support.has_subprocess_support = support.has_socket_support = support.has_fork_support = False
+    # The tests assume that WASI has no threads.
+    importlib.import_module("test.support.threading_helper").can_start_thread = True
+    suite = unittest.defaultTestLoader.loadTestsFromModule(importlib.import_module(f"test.test_{module}"))
+    wanted = [case for case in cases_in(suite) if case.id().removeprefix("test.") not in omitted]
+    unittest.TestSuite(wanted).run(Reporter())
+    emit("end", module)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

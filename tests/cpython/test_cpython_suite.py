@@ -1,0 +1,44 @@
+"""CPython's own tests pass in the sandbox, apart from those that `expectations.toml` lists with a reason."""
+
+import pytest
+from builder.system import BuildError
+from cpython_package import (
+    EXPECTED_FAILURES,
+    HARNESS,
+    MODULES,
+    NOT_RUN,
+    VARIABLE,
+    library_folder,
+    newer_tests,
+    results_in,
+)
+from guests_fixtures import PYTHON_GUESTS
+
+from wetware import Limits, Node
+
+pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
+
+
+@pytest.fixture(scope="module")
+def library():
+    try:
+        return library_folder()
+    except BuildError as error:
+        pytest.skip(f"{error}; or set {VARIABLE} to a folder that contains CPython's package `test`")
+
+
+@pytest.mark.parametrize("module", MODULES)
+async def test_module_passes(library, module):
+    async with Node(runners=1) as node:
+        result = await node.run(
+            HARNESS.read_text(encoding="utf-8"),
+            args=["/library", module, *NOT_RUN, *newer_tests()],
+            dirs={"/library": library},
+            limits=Limits(memory="512MiB", cpu="5 min", deadline="30 min"),
+        )
+    outcomes = results_in(result.stdout)
+    assert outcomes["end"], f"{result.reason} in {list(outcomes['start'])[-1:]}\n{result.stderr[-2000:]}"
+    unexpected = {name: text for name, text in outcomes["fail"].items() if name not in EXPECTED_FAILURES}
+    assert not unexpected, "\n".join(f"{name}\n{text}" for name, text in unexpected.items())
+    assert outcomes["pass"]
+    assert not outcomes["pass"].keys() & EXPECTED_FAILURES.keys(), "remove them from expectations.toml"
