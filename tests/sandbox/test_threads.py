@@ -41,6 +41,7 @@ in_place, await asyncio.to_thread(threading.get_ident) == threading.get_ident()"
     assert list((await node.run(PRELUDE + source)).value) == [True, False]
 
 
+@pytest.mark.slow
 @BOTH_WAYS
 async def test_threads_wait_for_their_sockets_at_the_same_time(node, where):
     arrived = asyncio.Barrier(4)
@@ -121,6 +122,7 @@ others = pool.map(call, [4, 5]) if all(pool.map(call, [1, 2, 3])) else ()
     assert (result.stderr, result.value) == ("", [12, 8, 10])
 
 
+@pytest.mark.slow
 @BOTH_WAYS
 async def test_web_application_answers_while_another_request_blocks_in_a_thread(node, tmp_path, where):
     source = """
@@ -196,6 +198,7 @@ async def test_deadlock_and_exit_in_a_thread_end_the_process(node):
 
 
 # --- sessions ---
+@pytest.mark.slow
 @BOTH_WAYS
 async def test_threads_survive_snippets_and_interrupts(node, where):
     source = """
