@@ -131,14 +131,14 @@ async def scan_in_thread(
     """Run `scan` in a thread. Hashing stops if the caller is cancelled."""
     cancelled = threading.Event()
 
-    def on_progress(size: int) -> None:
+    def report(size: int) -> None:
         if cancelled.is_set():
             raise ClosedError("hashing was cancelled")
         if on_progress is not None:
             on_progress(size)
 
     try:
-        return await asyncio.to_thread(scan, path, on_progress)
+        return await asyncio.to_thread(scan, path, report)
     finally:
         cancelled.set()
 
