@@ -41,7 +41,9 @@ for _name in _names:
 
 
 class Session:
-    """A persistent interpreter that is restarted if it ends. It runs on the node of `wetware.run`.
+    """A persistent interpreter that is restarted if it ends.
+
+    The interpreter runs on the same background node that `wetware.run` uses.
 
     Args:
         idle, keep: See `Node.interpreter`. Without `keep`, a session ends after an hour without a snippet.
@@ -63,7 +65,7 @@ class Session:
         return await node.interpreter(**self._options).__aenter__()
 
     async def _restart(self, node: Node) -> str:
-        """Replace an interpreter that has ended, and return the notice for the model."""
+        """Replace an interpreter that has ended, and return a restart notice for the language model."""
         reason = self._python.ended
         await self._python.close()
         self._python = await self._start(node)
@@ -119,7 +121,10 @@ class Session:
 
 
 def _call_blocking(tool: Callable[..., Any], args: list[Any], named: dict[str, Any]) -> Any:
-    """Call a tool in this thread. An async tool gets its own loop, so that it cannot block the node's."""
+    """Call a tool in this thread.
+
+    An async tool runs on its own event loop, so that it cannot block the node's event loop.
+    """
     result = tool(*args, **named)
     return asyncio.run(result) if inspect.iscoroutine(result) else result
 
@@ -133,7 +138,7 @@ def shortened(text: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
 
 
 def failure(result: Result) -> str:
-    """Return standard error, followed by the exit reason unless a traceback explains it."""
+    """Return the result's standard error, plus the exit reason if no traceback explains the failure."""
     explained = result.ok or (result.exit_code == 1 and result.stderr)
     return f"{result.stderr.rstrip()}\n{'' if explained else result.reason}".strip()
 

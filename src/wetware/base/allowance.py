@@ -10,7 +10,7 @@ __all__ = ["UsageLimiter"]
 
 
 class UsageLimiter:
-    """The remaining uses of a grant.
+    """Limits how many times a granted capability may be used.
 
     Args:
         most: the maximum total number of uses, or a maximum for each kind. None for no limit.
@@ -41,7 +41,10 @@ class UsageLimiter:
         return any(kind in self._remaining for kind in kinds)
 
     def consume(self, *kinds: str) -> None:
-        """Count one use, which may be of several kinds. Raises `LimitError` if none is left."""
+        """Count one use against the limits for `kinds`, or against the total limit.
+
+        Raises `LimitError` if no use is left.
+        """
         names: list[str | None] = [kind for kind in kinds if kind in self._remaining]
         for name in names or (names := [None]):
             if self._remaining.get(name) == 0:

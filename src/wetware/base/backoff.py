@@ -52,7 +52,7 @@ class ExponentialBackoff:
         return now >= self.next
 
     def claim_attempt(self, now: float) -> bool:
-        """Whether it is time for the next attempt; if so, the following one is scheduled."""
+        """Return whether the next attempt is due. If it is, also schedule the attempt after it."""
         if now < self.next:
             return False
         self.next = now + self.wait()

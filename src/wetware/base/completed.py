@@ -11,7 +11,7 @@ __all__ = ["COMPLETED", "Completed"]
 
 
 class Completed:
-    """An awaitable that returns None at once. Unlike a coroutine, it does not have to be awaited."""
+    """An awaitable that returns None immediately. Unlike a coroutine, it need not be awaited."""
 
     __slots__ = ()
 
@@ -20,7 +20,7 @@ class Completed:
 
     # With these three methods it counts as a coroutine, which `asyncio.create_task` requires.
     def send(self, _value: None) -> None:
-        """Finish immediately."""
+        """Complete immediately, as a finished coroutine does."""
         raise StopIteration
 
     def throw(self, error: BaseException | type[BaseException], *_details: object) -> None:

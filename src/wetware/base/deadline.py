@@ -15,7 +15,7 @@ POLL_INTERVAL_SECONDS: Final = 0.25
 
 
 class Deadline:
-    """A deadline that starts now.
+    """A timeout that starts when it is created, and that can exclude some periods from the count.
 
     Args:
         seconds: the limit.

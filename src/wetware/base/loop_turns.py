@@ -24,7 +24,7 @@ __all__ = ["TurnCallbacks"]
 
 
 class TurnCallbacks:
-    """The callbacks of one loop, for code that extends its turns.
+    """Runs extra callbacks within the current event loop iteration, instead of in later iterations.
 
     Args:
         loop: the loop.
@@ -32,7 +32,7 @@ class TurnCallbacks:
 
     Attributes:
         pending: the callbacks, in order.
-        ready: the callbacks that the loop runs in its next turn. None if the loop does not expose them.
+        ready: the callbacks that the loop runs in its next iteration. None if the loop does not expose them.
     """
 
     __slots__ = ("_failure", "_loop", "pending", "ready")
@@ -44,7 +44,10 @@ class TurnCallbacks:
         self.ready: deque[Any] | None = getattr(loop, "_ready", None)
 
     def others(self, besides: object = None) -> int:
-        """Return the number of the loop's ready callbacks other than `besides`, or 0 if they are hidden."""
+        """Return how many callbacks other than `besides` are ready on the event loop.
+
+        Return 0 if the loop does not expose its queue.
+        """
         ready = self.ready
         if not ready:
             return 0
@@ -54,20 +57,23 @@ class TurnCallbacks:
             return len(ready)
 
     def call(self, what: Callable[[], object]) -> None:
-        """Run a callback as the loop would (rule 3)."""
+        """Run a callback, and pass any exception to the event loop's exception handler."""
         try:
             what()
         except Exception as error:  # noqa: BLE001 - reported to the loop's exception handler
             self._loop.call_exception_handler({"message": self._failure, "exception": error})
 
     def run_ready(self) -> None:
-        """Run the loop's first ready callback (rule 4). `ready` must not be empty."""
+        """Run the event loop's first ready callback now. `ready` must not be empty.
+
+        Only the last callback of a loop iteration may call this (rule 4 in the module docstring).
+        """
         assert self.ready is not None
         handle = self.ready.popleft()
         if not handle.cancelled():
             handle._run()  # noqa: SLF001 - as the loop does; it reports errors to the loop
 
     def hand_back(self) -> None:
-        """Schedule the pending callbacks on the loop, after its ready ones."""
+        """Schedule the pending callbacks on the event loop, after the callbacks that are already ready."""
         while self.pending:
             self._loop.call_soon(self.pending.popleft())

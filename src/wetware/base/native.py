@@ -19,5 +19,8 @@ if TYPE_CHECKING:
 else:
 
     def mypyc_attr(**_marks: bool) -> object:
-        """Stand in for `mypy_extensions.mypyc_attr`, which the compiler reads but never calls."""
+        """Replace `mypy_extensions.mypyc_attr` at run time.
+
+        The mypyc compiler reads it but never calls it.
+        """
         return lambda kind: kind

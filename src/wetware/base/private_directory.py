@@ -104,7 +104,9 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
 
 
 def in_private_volume(path: Path) -> bool:
-    """Return whether a path is, or is inside, the directory that `WW_PRIVATE_VOLUME` names (rule 4).
+    """Return whether a path is in the directory that `WW_PRIVATE_VOLUME` names, or is that directory.
+
+    See rule 4 in the module docstring.
 
     Raises:
         UnsafeDirectoryError: the variable is a relative path, or the root directory.
@@ -122,7 +124,7 @@ def in_private_volume(path: Path) -> bool:
 
 
 def _create_directory(path: Path) -> bool:
-    """Create a private directory and its parents. Return whether it was missing."""
+    """Create a private directory and its parents. Return True if the directory did not exist before."""
     try:
         path.mkdir(mode=0o700)
     except FileNotFoundError:
@@ -218,7 +220,7 @@ def overlap(one: Path, other: Path) -> bool:
 
 
 def is_same_or_inside(path: Path, directory: Path) -> bool:
-    """Return whether the path is or is inside the directory, even through a symlink or bind mount."""
+    """Return whether `path` is `directory` or is inside it, even through a symlink or bind mount."""
     real, target = Path(os.path.realpath(path)), Path(os.path.realpath(directory))
     if real == target or target in real.parents:
         return True

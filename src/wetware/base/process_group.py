@@ -20,15 +20,15 @@ __all__ = ["process_group"]
 def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess.Popen[str]]:
     """Run a command for the duration of the block, and kill its process group if the block is interrupted.
 
-    Ctrl-C in the terminal reaches only this process, which then ends the others. Their temporary files go to
-    a private directory that is removed afterwards, since killed processes cannot clean up.
+    Ctrl-C in the terminal reaches only this process, which then ends the command's processes. Killed
+    processes cannot clean up, so their temporary files go to a private directory that is removed afterwards.
 
     Args:
-        command: what to run.
-        options: those of `subprocess.Popen`.
+        command: the command to run.
+        options: keyword arguments for `subprocess.Popen`.
 
     Raises:
-        OSError: it cannot be started.
+        OSError: the command cannot be started.
     """
     environment = dict(options.pop("env", None) or os.environ)
     with contextlib.ExitStack() as cleanup:
@@ -55,7 +55,7 @@ def process_group(command: Sequence[str], **options: Any) -> Iterator[subprocess
 
 
 class _DeferredSignals:
-    """Defers the terminating signals that Python handles, until `release` is called."""
+    """Defers the termination signals that have Python handlers, until `release` is called."""
 
     def __init__(self) -> None:
         self._received: list[int] = []

@@ -18,7 +18,7 @@ MAX_ACCOUNTS: Final = 1024
 
 
 class Quota:
-    """The usage of an account, or of a whole node, and its limits by kind.
+    """The resource usage and limits of an account or a whole node, for each kind of resource.
 
     Args:
         limits: the limit of each kind.

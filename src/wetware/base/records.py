@@ -144,7 +144,7 @@ def _initializer(made: type, fields: dict[str, tuple[Any, str, bool]]) -> Any:
 
 
 class _Signature:
-    """A `__signature__` descriptor that generates `__init__` just before `inspect` reads that method."""
+    """A `__signature__` descriptor that generates the lazy `__init__` before `inspect` reads it."""
 
     __slots__ = ("_write",)
 

@@ -28,7 +28,8 @@ def read_file_head(path: Path, most: int, *, called: str = "") -> bytes:
     """Read up to `most` bytes of a file that only its owner may read.
 
     Raises:
-        LocalError: it cannot be read (the message then names it `called`), or others can access it.
+        LocalError: the file cannot be read, or other users can access it. For an unreadable file, the message
+            uses `called` as the file's name.
     """
     try:
         with os.fdopen(os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK), "rb") as file:
@@ -51,7 +52,7 @@ def read_private(path: Path, largest: int = 65_536) -> bytes:
 
 
 def write_private(path: Path, content: bytes, *, replace: bool, called: str = "") -> bool:
-    """Atomically write a file with mode 0600. Return False if it exists and `replace` is false.
+    """Atomically write a file with mode 0600. Return False if the file exists and `replace` is false.
 
     Raises:
         LocalError: it cannot be written.
@@ -78,7 +79,7 @@ def write_private(path: Path, content: bytes, *, replace: bool, called: str = ""
 
 
 def _link_if_absent(draft: Path, path: Path) -> bool:
-    """Give a draft its final name unless that name exists. Return whether it did."""
+    """Give the temporary file `draft` the name `path`, unless `path` exists. Return True on success."""
     try:
         # Unlike a rename, a link never replaces a file that another process created in the meantime.
         os.link(draft, path)
@@ -112,7 +113,7 @@ def _check_private(path: Path, found: os.stat_result) -> None:
     """Check that an open file is a regular file that only its owner can access.
 
     Raises:
-        LocalError: it is not.
+        LocalError: the file is not a regular file, or other users can access it.
     """
     if not stat.S_ISREG(found.st_mode):
         raise LocalError(f"{path} is not a regular file")

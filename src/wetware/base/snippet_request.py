@@ -28,7 +28,7 @@ _TOKEN_LENGTH: Final = 32
 
 
 def usual() -> dict[str, Any]:
-    """Return the default fields of a request, which are all fields except the token and the source."""
+    """Return the default values for all fields of a request except the token and the source."""
     return {
         "name": NAME,
         "values": {},
@@ -56,7 +56,7 @@ def encode(token: str, source: str) -> bytes:
 
 
 def decode(content: str) -> dict[str, Any] | None:
-    """Decode a request in this encoding. Return None for any other request."""
+    """Decode a request that `encode` produced. Return None if the request has a different format."""
     if not content.endswith(_SUFFIX) or not content.startswith(_SEPARATOR, _TOKEN_END):
         return None
     source, end = scanstring(content, _SOURCE_OFFSET)

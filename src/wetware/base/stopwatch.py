@@ -12,7 +12,7 @@ __all__ = ["Stopwatch"]
 
 
 class Stopwatch:
-    """Measures the time during which at least one holder has it running.
+    """Measures the total time during which at least one `start` call is not yet matched by a `stop`.
 
     Attributes:
         watchers: called when it starts or stops.

@@ -140,7 +140,8 @@ class BomDecoder:
     def feed(self, piece: bytes, *, final: bool = False) -> bytes:
         """Convert the next chunk.
 
-        A prefix that could be a byte-order mark is held back until it is decided.
+        Bytes that could be the start of a byte-order mark are held back until enough data has arrived to
+        tell.
         """
         if self._head is not None:
             piece = self._head + piece

@@ -18,7 +18,7 @@ async def uninterrupted(work: Coroutine[Any, Any, _T], discard: Callable[[_T], o
 
     Args:
         work: the coroutine, which only the event loop's shutdown can cancel.
-        discard: called with its result if that is lost to a cancellation.
+        discard: called with the coroutine's result if the caller was cancelled, and so never receives it.
     """
     task = asyncio.ensure_future(work)
     cancelled = None

@@ -61,7 +61,10 @@ class Client:
         return hook.send(interface_id, method_id, content, hints)
 
     def _stream(self, interface_id: int, method_id: int, content: Any) -> Awaitable[None]:
-        """Start a streaming call. Awaiting the result waits until the window has room for the next one."""
+        """Start a streaming call.
+
+        Awaiting the result waits until the flow control window has space for another call.
+        """
         hook = self._hook
         if hook is None:
             raise null_error(self)
@@ -102,17 +105,18 @@ class _UnbatchedHook(hooks.Hook):
 
 
 def unbatched(client: C) -> C:
-    """Return a client for the same object that writes each call immediately, not at the end of the turn.
+    """Return a client for the same object that writes each call immediately.
 
-    Use it to make a single call before a long computation: each call costs a separate write. Use it only for
-    calling, and pass the original client to others.
+    Normally, calls are batched until the end of the event loop iteration. Use this client to make a single
+    call before a long computation, since each call costs a separate write. Use it only for making calls, and
+    pass the original client to other parties.
     """
     hook = client._hook  # noqa: SLF001 - this file's own slot
     return client if hook is None else type(client)(_UnbatchedHook(hook))
 
 
 def no_server_hook(server: hooks.ServerBase) -> hooks.Hook:
-    """Raise an error, because servers cannot become capabilities until the RPC layer is loaded."""
+    """Raise an error, because a server cannot become a capability until the RPC layer is loaded."""
     raise LocalError(
         f"cannot turn {type(server).__qualname__} into a capability before the RPC layer is imported"
     )
@@ -122,12 +126,15 @@ _server_hook: list[Callable[[hooks.ServerBase], hooks.Hook]] = [no_server_hook]
 
 
 def set_server_hook(make: Callable[[hooks.ServerBase], hooks.Hook]) -> None:
-    """Set the function that turns a server into a hook. To preserve identity, it must reuse the hook."""
+    """Set the function that turns a server object into a hook (the target of a capability's calls).
+
+    To preserve identity, the function must return the same hook for the same server.
+    """
     _server_hook[0] = make
 
 
 def resolved(hook: hooks.Hook | None) -> hooks.Hook | None:
-    """Return the shortest known path to the hook's object."""
+    """Follow resolved promises, and return the most direct hook for the same object."""
     return None if hook is None else hook.resolved()
 
 

@@ -66,12 +66,15 @@ def make_fill_method(builder: Any) -> Callable[..., None]:
 
 
 def is_group(reader: Any) -> bool:
-    """Return whether a class is a group, which is written into a struct that may already contain data."""
+    """Return whether a reader class describes a Cap'n Proto group rather than a struct.
+
+    A group is written into its enclosing struct, which may already contain data.
+    """
     return "new" not in reader._declared
 
 
 def assignment_source(name: str, field: Field, *, fresh: bool) -> str:
-    """Return the statement that sets a non-data field or a union member from its parameter."""
+    """Return the source of a statement that assigns a parameter to a non-data field or a union member."""
     kind = field.annotation()[0]
     if kind == "Group":
         return f"self.{name}._fill(**{name})" if field.tag is None else f"self.init_{name}()._fill(**{name})"
@@ -81,7 +84,10 @@ def assignment_source(name: str, field: Field, *, fresh: bool) -> str:
 
 
 def packed_fields(fields: Mapping[str, Field], names: dict[str, Any]) -> dict[str, Field]:
-    """Return the fields that one `pack` writes, in order, and add that `pack` and the defaults to `names`."""
+    """Return the data fields that a single `struct.pack` call can write, ordered by offset.
+
+    The pack function and the fields' default values are added to `names`.
+    """
 
     def place(item: tuple[str, Field]) -> tuple[int, int]:
         kind, offset = item[1].annotation()[0], item[1].offset

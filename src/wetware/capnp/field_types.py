@@ -24,7 +24,11 @@ T = TypeVar("T")
 
 
 class Value(Generic[R, B, W]):
-    """A field with three type parameters: the type in a reader, in a builder, and in an assignment."""
+    """The type annotation of a field.
+
+    The three type parameters are the type that a reader returns, the type that a builder returns, and the
+    type that can be assigned.
+    """
 
     @overload
     def __get__(self, instance: None, owner: type) -> property: ...
@@ -37,7 +41,7 @@ class Value(Generic[R, B, W]):
 
 
 class Given(Generic[T]):
-    """A read-only member."""
+    """The type annotation of a read-only member."""
 
     @overload
     def __get__(self, instance: None, owner: type) -> property: ...
@@ -113,4 +117,4 @@ Pipelined: TypeAlias = Given[T]
 
 
 class Empty_Fields(TypedDict):  # noqa: N801 - as generated ones are named
-    """Empty results, as a dictionary."""
+    """The dictionary form of a method's empty results."""

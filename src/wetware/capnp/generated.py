@@ -196,10 +196,16 @@ if TYPE_CHECKING:
         """Declare the method that initializes a field."""
 
     def pipelined(*path: int) -> Any:
-        """Declare a pipelined capability, or a struct that contains capabilities, by its pointer index."""
+        """Declare a field that supports promise pipelining, given its pointer index.
+
+        The field is a capability, or a struct that contains capabilities.
+        """
 
     def method(number: int, spelled: str = "") -> Callable[[F], F]:
-        """Declare a method's number, and its schema name if that cannot be derived from the Python name."""
+        """Declare a method's number.
+
+        `spelled` is the method's name in the schema, if that name cannot be derived from the Python name.
+        """
         raise NotImplementedError
 
 else:

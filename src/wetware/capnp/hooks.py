@@ -56,7 +56,7 @@ FLUSH_IMMEDIATELY = 2
 
 
 class Content(Protocol):
-    """The params or results of one call: a root pointer (a struct) and the capabilities it refers to.
+    """The params or results of one call: a root struct and the capabilities that it refers to.
 
     The wire layer's message builder and message reader both implement this protocol.
     """
@@ -114,7 +114,7 @@ class Answer:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Hook:
-    """A capability: a target for calls."""
+    """The low-level interface of a capability, to which calls are sent."""
 
     __slots__ = ()
 
@@ -131,7 +131,7 @@ class Hook:
         raise NotImplementedError
 
     def resolved(self) -> Hook:
-        """Return the shortest known path to the object: this hook, or the resolution of a promise."""
+        """Return the most direct hook for the object: the target of a resolved promise, or else this hook."""
         raise NotImplementedError
 
 
@@ -157,7 +157,7 @@ means empty results, and `LATER` means that the results will be delivered throug
 
 
 class Context(Protocol):
-    """A handler's view of the call that it serves."""
+    """The interface through which a handler accesses the call that it is serving."""
 
     interface_id: int
     method_id: int

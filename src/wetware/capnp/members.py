@@ -43,9 +43,9 @@ __all__ = [
 
 
 def declare(cls: Any) -> None:
-    """Record the declarations in a generated class's body, and its module's globals.
+    """Record the declarations in a generated class's body, and the globals of the class's module.
 
-    Must be called directly from `__init_subclass__`, so that the module is two frames up.
+    Call this directly from `__init_subclass__`, because it looks for the module two stack frames up.
     """
     cls._names = names = sys._getframe(2).f_globals
     declared = cls._declared = dict(vars(cls))
@@ -64,7 +64,10 @@ def resolve_name(owner: Any, path: str) -> Any:
 
 
 class Member:
-    """The base of declarations in class bodies: a descriptor that replaces itself on first use."""
+    """The base class of the declarations in a generated class's body.
+
+    Each declaration is a descriptor that replaces itself with the real attribute on first use.
+    """
 
     name = ""
     owner: Any = None

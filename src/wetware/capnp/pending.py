@@ -35,16 +35,18 @@ _before_wait_hook: list[Callable[[hooks.Answer], object]] = []
 
 
 def set_shortcut(wait: Callable[[hooks.Answer], object] | None) -> None:
-    """Set a function to call before a task waits for an answer.
+    """Set a function that is called before a task waits for the answer to a call.
 
-    A guest's loop uses it to get the answer without another turn. By default (`runner`), it writes calls that
-    have nothing to be batched with.
+    A guest's event loop uses this function to get the answer without another loop iteration. The default
+    function (in `rpc/runner.py`) writes a call immediately if there is nothing to batch it with.
     """
     _before_wait_hook[:] = [] if wait is None else [wait]
 
 
 class Pipeline:
-    """The base of generated classes for a pending struct, whose capabilities can already be called.
+    """The base of the generated classes for structs that have not arrived yet.
+
+    The capabilities in such a struct can already be called (promise pipelining).
 
     Args:
         answer: the call whose results contain the struct.
@@ -111,9 +113,10 @@ class PendingCall(Pipeline, Generic[R_co]):
 
 @types.coroutine
 def undone_if_cancelled(call: PendingCall[R_co], undo: Callable[[], object]) -> Generator[Any, None, R_co]:
-    """Await a call that creates something, and call `undo` if this task is cancelled in the meantime.
+    """Await a call that creates a resource, and call `undo` if this task is cancelled in the meantime.
 
-    `undo` runs before the call is cancelled, so calls that it pipelines on the results reach the callee.
+    `undo` runs before the call is cancelled. Any calls that `undo` pipelines on the pending results therefore
+    still reach the callee.
     """
     steps = call.__await__()
     try:
@@ -129,9 +132,9 @@ def undone_if_cancelled(call: PendingCall[R_co], undo: Callable[[], object]) -> 
 
 
 def when_done(call: PendingCall[Any], see: Callable[[Any, BaseException | None], object]) -> None:
-    """Call `see` with a call's results, or with None and its error, when the call completes.
+    """Call `see` when a call completes, with the call's results, or with None and the call's error.
 
-    `see` runs between two steps of the connection, so it must not block or raise.
+    `see` runs while the connection is processing messages, so it must not block or raise.
     """
 
     def listener(answer: hooks.Answer) -> None:

@@ -163,9 +163,9 @@ pack_u16 = U16.pack_into
 
 
 def make_integer_setter(form: Struct, name: str) -> Callable[..., None]:
-    """Create the function behind the setters of one integer type.
+    """Create the function that the setters of one integer type share.
 
-    It XORs the value with the default, and names the field in errors.
+    The function XORs the value with the field's default. Its error messages name the field.
     """
     pack = form.pack_into
 
@@ -340,7 +340,7 @@ class Server(hooks.ServerBase, ABC):
 
 
 def adapt_aliases(cls: type[Server]) -> None:
-    """Adapt a server class that uses legacy aliases, so that it can be called by the primary names."""
+    """Adapt a server class whose methods use legacy names, so that the current names work too."""
     for base in cls.__mro__:
         for name, (old, params) in base.__dict__.get("_second_names", {}).items():
             method = cls.__dict__.get(name) or cls.__dict__.get(old)
@@ -353,7 +353,7 @@ def adapt_aliases(cls: type[Server]) -> None:
 
 
 def with_parameter_aliases(method: Any, renamed: dict[str, str]) -> Any:
-    """Wrap a method so that it receives some parameters under their aliases."""
+    """Wrap a method that declares some parameters under legacy names, so that current names work."""
 
     @wraps(method)
     def call(self: Server, **given: Any) -> Any:

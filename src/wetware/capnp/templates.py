@@ -35,7 +35,7 @@ from wetware.capnp.wire.enums import enum_number
 
 
 def instantiate(template: Any, **constants: Any) -> Any:
-    """Return a copy of a template with these constants substituted."""
+    """Return a copy of a template function in which placeholder strings are replaced by `constants`."""
     code = template.__code__
     values = [constants.get(one, one) if one.__class__ is str else one for one in code.co_consts]
     made = FunctionType(code.replace(co_consts=tuple(values)), template.__globals__)

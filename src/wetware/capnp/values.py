@@ -128,7 +128,7 @@ def cache_per_class(find: Callable[[type[Any]], T]) -> Callable[[type[Any]], T]:
 
 @cache_per_class
 def fields(kind: type[StructReader]) -> tuple[str, ...]:
-    """Return a struct's field names, without aliases and without Void fields outside the union."""
+    """Return a struct's field names, omitting aliases and any Void fields that are not union members."""
     code = kind.Builder._fill.__code__  # type: ignore[attr-defined]  # generated classes have it
     second: frozenset[str] = getattr(kind, "_second_names", frozenset())
     names = code.co_varnames[1 : 1 + code.co_kwonlyargcount]
@@ -188,7 +188,8 @@ def python_names(kind: type[StructReader]) -> dict[str, str]:
 def items(struct: StructReader) -> Iterator[tuple[str, Any]]:
     """Yield the name and value of each non-null field of a struct.
 
-    Data becomes bytes, a Void union member None, and a null struct in a union an empty dictionary.
+    A Data field is yielded as bytes, and a Void union member as None. A union member that is a null struct is
+    yielded as an empty dictionary.
     """
     kind = type(struct)
     if issubclass(kind, StructBuilder):
@@ -236,10 +237,11 @@ def comparable_fields(struct: StructReader) -> dict[str, Any]:
 
 
 def convert_with_limit(struct: StructReader, convert: Callable[[StructReader], T]) -> T:
-    """Convert a struct and everything it points to, within a reduced traversal limit.
+    """Convert a struct and everything that it points to, under a reduced traversal limit.
 
-    Converting an honest message visits each word once, so the limit is based on the message's size. Without
-    it, a few hundred bytes could point to the same data millions of times, creating new values each time.
+    Converting an ordinary message visits each word once, so the limit is based on the message's size. Without
+    the limit, a malicious message of a few hundred bytes could point to the same data millions of times, and
+    each visit would create new values.
     """
     message = struct._m
     if isinstance(message, Arena):
@@ -257,8 +259,9 @@ def convert_with_limit(struct: StructReader, convert: Callable[[StructReader], T
 def to_dict(struct: StructReader) -> dict[str, Any]:
     """Return a struct as a dictionary that `from_dict` accepts.
 
-    Structs and groups become dictionaries, lists become lists, enums their schema names, Data bytes, and a
-    Void union member None. Capabilities and AnyPointers are unchanged. Null structs are omitted.
+    Structs and groups become dictionaries, and lists become lists. Enum values become their schema names,
+    Data becomes bytes, and a Void union member becomes None. Capabilities and AnyPointers are unchanged. Null
+    structs are omitted.
 
     Raises:
         DecodeError: the message is corrupt.
@@ -353,9 +356,9 @@ def fill_list(target: Any, values: Any) -> None:
 
 
 def write_converted(value: Any, write: Callable[[Any], object], read: Callable[[], Any]) -> None:
-    """Write a value. If it does not fit, try to convert it to a number, bytes or an enum value.
+    """Write a value to a field. If the value does not fit, try it as a number, bytes or an enum value.
 
-    A Bool field accepts only a bool, not `"false"` or 0, and no other field accepts a bool.
+    A Bool field accepts only a bool, not `"false"` or 0. No other field accepts a bool.
     """
     try:
         write(value)

@@ -53,7 +53,7 @@ def _normalize(media_type: str, content: Any) -> str | bytes:
 
 @contextlib.contextmanager
 def _reporting_errors(origin: str) -> Iterator[None]:
-    """Report an exception on standard error and continue, so that the other forms are still shown."""
+    """Print any exception to standard error and continue, so that other representations are still shown."""
     try:
         yield
     except NotImplementedError:  # IPython's convention for a missing representation

@@ -74,7 +74,7 @@ class _Wait(NamedTuple):
 
 
 class _Function:
-    """The state of this process's function, across all its turns.
+    """The state of the durable function in this process, which persists across suspensions.
 
     Args:
         name: the prefix of its answer addresses.
@@ -100,7 +100,10 @@ class _Function:
 
     # --- called by the function
     def wait(self, to: str, what: str, *, approval: bool = False) -> tuple[str, asyncio.Future[Any]]:
-        """Open a wait, and return its number and its future. Raises `LimitError` if too many are open."""
+        """Register a wait for an external answer, and return the wait's number and future.
+
+        Raises `LimitError` if too many waits are open.
+        """
         if len(self._waits) >= MAX_OPEN_WAITS:
             raise LimitError(
                 f"too many open waits (maximum {MAX_OPEN_WAITS}): wait for an answer before asking again",
@@ -116,7 +119,7 @@ class _Function:
 
     # --- called by the host
     async def turn(self, answers: Mapping[str, Any], report_interval: float) -> dict[str, Any]:
-        """Deliver answers, run the function until it is blocked, and return the report for the host."""
+        """Deliver answers, run the durable function until it blocks, and return the report for the host."""
         loop = self._loop
         self._advance_clock()
         if self._underscore:  # the interpreter has stored the previous snippet's value under this name
@@ -141,14 +144,14 @@ class _Function:
         return self._report()
 
     def _hold_outputs(self) -> None:
-        """Withhold this turn's files and images from the reply until the function's result is sent."""
+        """Keep the files and images produced so far out of the reply, until the function's result is sent."""
         flush_files()
         if host.files():
             self._files.update(name for name, _ in host.changed_files())
         self._shown += display.taken(sys.maxsize)[0]
 
     def release_outputs(self) -> None:
-        """Put the files and images of all turns into the next reply."""
+        """Include all files and images that the function has produced in the next reply."""
         display.restore(self._shown)
         for name in self._files:
             # A reply carries only files that were written since the previous one.
@@ -176,9 +179,10 @@ class _Function:
             self._turn_ended.set_result(None)
 
     def _on_idle(self) -> bool:
-        """End the turn if the function can be suspended. Return True if the turn was ended.
+        """Return control to the host if the function can be suspended, and return True in that case.
 
-        The event loop calls this when it is idle. It also returns True after ending idle pool workers.
+        The event loop calls this when it is idle. The result is also True if idle pool workers were ended
+        instead.
         """
         if self._can_suspend():
             self._end()
@@ -197,7 +201,7 @@ class _Function:
         )
 
     def _can_suspend(self) -> bool:
-        """Return whether everything that the function waits for survives in a saved session."""
+        """Return whether everything that the function is waiting for can be restored from a saved session."""
         # In this order, because a thread can schedule a callback and end between the two checks.
         if threads.are_running() or not self._waits_long():
             return False
@@ -307,7 +311,7 @@ async def begin(
 
 
 async def go_on(answers: Mapping[str, Any], patience: float) -> dict[str, Any]:
-    """Resume the function with answers by wait number, and return the report for the host."""
+    """Resume the function with `answers`, keyed by wait number, and return the report for the host."""
     return await _mine().turn(answers, patience)
 
 
@@ -412,7 +416,9 @@ class Reply:
 
 
 def expect(what: object = "") -> Reply:
-    """Open a wait for an answer from another program: pass it `reply.address`, then `await reply`.
+    """Start waiting for an answer from another program.
+
+    Pass `reply.address` to that program, and then `await reply`.
 
     Args:
         what: a description of the answer, for listings.

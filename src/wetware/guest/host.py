@@ -165,9 +165,9 @@ def read_input(limit: int) -> bytes:
 
 
 def read_request() -> str:
-    """Return the first request on standard input, with one character per byte.
+    """Return the first request on standard input, as a string with one character per byte.
 
-    If it is empty, the caller must read the length and the request with `read_input`.
+    If the string is empty, the caller must read the length and the request with `read_input`.
     """
     return _host.request()
 
@@ -206,7 +206,7 @@ def print_files(size: int) -> None:
 
 
 def forget_directories() -> None:
-    """Close everything that is open, and make the C library query the preopened directories again."""
+    """Close all open files and directories, and make libc look up the preopened directories again."""
     _host.forget_directories()
 
 
@@ -236,12 +236,12 @@ def yield_turn() -> None:
 
 
 def wake_loop(thread: int) -> None:
-    """End the current or next `wait`, `exchange` or `serve` of the thread with this identifier."""
+    """Wake another thread from its current or next call of `wait`, `exchange` or `serve`."""
     _threads.wake_loop(thread)
 
 
 def run_alone(*, alone: bool) -> None:
-    """Set whether other threads run only while the calling thread waits for a lock."""
+    """If `alone` is true, let other threads run only while the calling thread is waiting for a lock."""
     _threads.run_alone(alone)
 
 
@@ -251,5 +251,5 @@ def thread_count() -> int:
 
 
 def describe_threads(names: str) -> None:
-    """Give the host the names of the running threads, for the error that refuses a snapshot."""
+    """Tell the host the names of the running threads, which it lists if it must refuse a snapshot."""
     _threads.describe(names.encode(errors="replace").decode())

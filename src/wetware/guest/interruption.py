@@ -120,7 +120,7 @@ class Interruption:
         raise KeyboardInterrupt(_MESSAGE)
 
     def _interrupt_on_return(self, code: CodeType) -> None:
-        """Interrupt `code` as soon as its current callee returns."""
+        """Interrupt the function whose code object is `code`, as soon as its current call returns."""
         monitoring: Any = sys.monitoring  # type: ignore[attr-defined]  # guests have Python 3.14
         events = monitoring.events
 
@@ -144,8 +144,8 @@ def _request_pending() -> bool:
 def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, bool]:
     """Return the innermost frame that is safe to interrupt, and whether it is in an event loop callback.
 
-    A frame is safe if wetware and asyncio did not call it. The frame is None if neither the snippet nor a
-    library is running.
+    A frame is safe unless wetware or asyncio called it. The returned frame is None if neither the snippet nor
+    a library is running.
     """
     found = None
     while frame is not None:

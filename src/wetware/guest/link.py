@@ -143,7 +143,10 @@ class GuestLink(Link):
 
     # --- closing
     def lose(self, why: str) -> None:
-        """Drop the connection without notifying the host. Used after a resume, when the host has changed."""
+        """Drop the connection without notifying the host.
+
+        This is used after resuming from a snapshot, when the process has a new host.
+        """
         self._shut = True
         self._loop.detach(self)
         self.kill(why)

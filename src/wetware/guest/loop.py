@@ -159,7 +159,7 @@ class _HostSelector(selectors.BaseSelector):
         return self._events(ready) if ready else []
 
     def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
-        """Like `_poll`, but the host call writes and reads the request stream instead of the channel."""
+        """Like `_poll`, but exchange data on the HTTP request stream instead of the RPC channel."""
         link = self.link
         if link is not None and (out := link.take()) and host.exchange(out, 0, 0)[0] & host.REFUSED:
             link.write(out)
@@ -240,7 +240,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
             _connected_loops.clear()
 
     def close(self) -> None:
-        """Close the loop. If it holds the RPC connection, it can be reopened later."""
+        """Close the event loop. A loop that holds the RPC connection can be reopened later."""
         if self._host.link is None or self.is_running():
             super().close()
             return
@@ -261,12 +261,12 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._host.requests = requests
 
     def look(self) -> None:
-        """Recompute the events to wait for, after the connection's interest has changed."""
+        """Recompute the set of events to wait for, after the connection's `interest` flags have changed."""
         self._host.look()
 
     @property
     def asks_next(self) -> bool:
-        """Whether the loop will poll the host before anything else runs."""
+        """Whether the event loop will poll the host before it runs any callback."""
         return self._blocked and not self._ready  # type: ignore[attr-defined]  # private to asyncio
 
     @property
@@ -397,13 +397,16 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def uses_threads(self) -> bool:
         """Whether blocking calls run in threads by default.
 
-        Calling them synchronously is faster, and keeps the session saveable. But it would deadlock if such a
-        call waits for a thread that needs the loop.
+        Running such calls synchronously is faster, and keeps the session saveable. However, a synchronous
+        call would deadlock if it waited for a thread that needs the event loop.
         """
         return self._default_executor is not None or threads.are_running()
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]  # generic in both
-        """Run the function in the executor. Without one, call it synchronously unless `uses_threads`."""
+        """Run the function in the executor.
+
+        If `executor` is None and `uses_threads` is false, call the function synchronously instead.
+        """
         if executor is not None or self.uses_threads:
             return super().run_in_executor(executor, func, *args)
         answer = self.create_future()

@@ -67,7 +67,7 @@ _lost_files: Final[set[int]] = set()
 
 
 def note() -> Collection[str]:
-    """Record what is open, and return the names of the resources that cannot be restored."""
+    """Record the open files before a snapshot. Return the names of resources that cannot be restored."""
     _files.clear()
     _lost.clear()
     _lost_files.clear()
@@ -101,7 +101,7 @@ def note() -> Collection[str]:
 
 
 def take_over(loop: GuestLoop | None) -> None:
-    """Reopen the resources that the snapshot refers to. Those that cannot be reopened fail on use."""
+    """Reopen the resources that were open at the snapshot. Any that cannot be reopened fail when used."""
     host.disown()
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
@@ -206,7 +206,10 @@ class _LostFile(io.RawIOBase):
 
 
 def _invalidate(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None) -> None:
-    """Make all objects that use the lost descriptors fail, because new files will reuse the numbers."""
+    """Make every object that uses a lost descriptor fail when it is used.
+
+    Otherwise such an object would access a new file that reuses the descriptor's number.
+    """
     for each in objects:
         if type(each) in _BUFFERS:
             with contextlib.suppress(ValueError, OSError):  # closed or detached

@@ -66,7 +66,7 @@ class ProcessPoolExecutor(ThreadPoolExecutor):
         _warn_once(2)
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
-        """Schedule a call. An error in pickling it is the future's exception."""
+        """Schedule a call. If the call cannot be pickled, the returned future holds the error."""
         try:
             content = pickle.dumps((fn, args, kwargs))
         except Exception as error:  # noqa: BLE001 - `__reduce__` may raise anything
@@ -110,7 +110,7 @@ class Workers:
         return not self._calls and self._idle_count == len(self._threads)
 
     def submit(self, call: Callable[[BaseException | None], object], *, wait_for_space: bool = False) -> None:
-        """Queue a call. Its argument is the exception of its thread's initializer, or None.
+        """Queue a call. The call receives the exception that its thread's initializer raised, or None.
 
         Raises `RuntimeError` if there is no thread, and none can be started.
         """
@@ -181,7 +181,7 @@ class Workers:
 
 
 class _Dispatcher:
-    """Stands in for a `Pool`'s task queue and its handler threads.
+    """Replaces the task queue and the handler threads of a `multiprocessing` pool.
 
     Args:
         results: The pool's unfinished result objects, by job number.
@@ -197,7 +197,10 @@ class _Dispatcher:
         self._result_lock = threading.Lock()  # result objects and callbacks expect one thread at a time
 
     def put(self, job: tuple[Iterable[Any], Callable[[int], object] | None]) -> None:
-        """Queue a job: its calls, and the function that receives their number."""
+        """Queue a job.
+
+        A job is a pair of the calls to run and a callback that receives the number of calls.
+        """
         self._feeder.submit(lambda _failure: self._feed(*job))
 
     def _feed(self, calls: Iterable[Any], set_length: Callable[[int], object] | None) -> None:
@@ -235,7 +238,7 @@ class _Dispatcher:
                 threading.excepthook(threading.ExceptHookArgs(details))
 
     def close(self, *, discard: bool = False) -> None:
-        """Make all threads end when their work is done, or with `discard`, after their current call."""
+        """Make all threads end once their work is done. With `discard`, they end after their current call."""
         if discard or self._feeder.is_idle:
             self._workers.close(discard=discard)
         else:  # or workers would end between two calls, and their successors would run the initializer again

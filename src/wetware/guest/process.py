@@ -71,5 +71,5 @@ class Process(ProcessHandle):
         await self.stdin.write(content)
 
     async def write_eof(self) -> None:
-        """Close its stdin."""
+        """Close the process's stdin."""
         await self.stdin.write_eof()

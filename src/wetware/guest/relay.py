@@ -40,7 +40,10 @@ class Relay:
         self.tasks: set[asyncio.Task[Any]] = set()
 
     def is_needed(self) -> bool:
-        """Return whether the running coroutine is in another thread, and not already relayed."""
+        """Return whether the running coroutine must be relayed to the snippet's event loop.
+
+        That is the case if it runs in another thread and is not already being relayed.
+        """
         return not threads.is_main() and asyncio.get_running_loop() is not self._loop()
 
     def _loop(self) -> asyncio.AbstractEventLoop:
@@ -69,7 +72,10 @@ class Relay:
         return finished[0].result()
 
     def _run_turn(self, loop: asyncio.AbstractEventLoop) -> bool:
-        """Run the loop for a moment. Return False if another thread is running it."""
+        """Run the snippet's event loop briefly.
+
+        Return False if another thread is already running the loop.
+        """
         if not self.lock.acquire(blocking=False):
             return False
         # A thread can run only one loop and one task at a time.

@@ -178,17 +178,20 @@ class Host:
         await self._init.provide(capability=capability)
 
     async def handle_events(self, *, pause: Handler, resume: Handler) -> None:
-        """Handle pause and resume cooperatively, instead of being suspended at an arbitrary instruction.
+        """Register handlers for pausing and resuming this program.
 
-        Each handler may be sync or async. If `pause` has not returned within a second, the program is
-        suspended anyway.
+        Without handlers, the program is suspended at an arbitrary instruction. Each handler may be sync or
+        async. If `pause` has not returned within a second, the program is suspended anyway.
         """
         self._offers = True
         await self._init.events(handler=_Events(pause, resume))
 
     @contextlib.asynccontextmanager
     async def _block(self) -> AsyncIterator[Host]:
-        """Track one `connect` block. When the last block exits, the program's offers are withdrawn."""
+        """Track one `connect` block.
+
+        When the last block exits, the capabilities that the program offers are withdrawn.
+        """
         self._blocks += 1
         try:
             yield self

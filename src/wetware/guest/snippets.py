@@ -75,7 +75,7 @@ class _SnippetRunner:
         self._relay = Relay(self._open_loop)
 
     def install(self) -> None:
-        """Patch asyncio to use one shared event loop, and `os._exit` to send a reply first."""
+        """Patch asyncio to use one shared event loop, and patch `os._exit` to send a reply before exiting."""
         RELAYS[:] = [self._relay]
         real_exit = os._exit
 
@@ -190,9 +190,9 @@ class _SnippetRunner:
         return self._loop
 
     def create_task(self, work: Coroutine[Any, Any, Any], **options: Any) -> asyncio.Task[Any]:
-        """Create a task, even if the snippet awaits nothing.
+        """Create a task, even if the current snippet does not await anything.
 
-        The task runs whenever a later snippet awaits.
+        The task makes progress whenever a later snippet awaits something.
         """
         loop = self._open_loop() if self.persistent and threads.is_main() else asyncio.get_running_loop()
         return loop.create_task(work, **options)
@@ -208,8 +208,8 @@ class _SnippetRunner:
     ) -> Any:
         """Run a coroutine on the shared event loop. This replaces `asyncio.run`, which would close the loop.
 
-        Afterwards, all tasks not in `others` are cancelled. With `keep_tasks`, that happens only if the
-        coroutine was interrupted. Other threads get loops of their own.
+        Afterwards, all tasks that are not in `others` are cancelled. With `keep_tasks`, they are cancelled
+        only if the coroutine was interrupted. A call from another thread uses a separate event loop.
         """
         if not threads.is_main():
             return _asyncio_run(work, **options)
@@ -330,18 +330,19 @@ def _safe_repr(value: object) -> str:
 
 
 def _compile(source: str, name: str) -> list[CodeType]:
-    """Compile a snippet into parts. The last part evaluates the snippet's final expression.
+    """Compile a snippet into code objects, of which the last evaluates the snippet's final expression.
 
-    If the snippet cannot be split, its single part stores that value in the variable named by `_VALUE`.
+    If the snippet cannot be split, the single code object stores the expression's value in the variable named
+    by `_VALUE`.
     """
     linecache.cache[name] = len(source), None, source.splitlines(keepends=True), name
     return _split(source, name) or [_compile_storing_value(source, name)]
 
 
 def _split(source: str, name: str) -> list[CodeType]:
-    """Compile the last line separately if it is an expression. Return an empty list otherwise.
+    """Compile a snippet's last line separately if that line is an expression, or else return [].
 
-    This is the common case, and takes a third of the time of rewriting the AST.
+    This is the common case, and is three times as fast as rewriting the AST.
     """
     before, newline, last = source.rstrip().rpartition("\n")
     if not last or last[0] in " \t\f#" or " = " in last or before.endswith("\\"):
@@ -412,8 +413,8 @@ def _write_all(descriptor: int, content: bytes) -> None:
 def prepare() -> None:
     """Warm up the snippet runner while the interpreter snapshot is being built.
 
-    CPython specialises bytecode after a few executions. Without the warm-up, each process would do that
-    itself, and so copy the pages that it writes to.
+    CPython specialises bytecode after a few executions. Without the warm-up, each process would specialise
+    the bytecode itself, which would copy the shared memory pages that hold it.
     """
     for _ in range(_WARM_UP_ROUNDS):
         for source, values in _WARM_UP_SNIPPETS:
@@ -469,12 +470,15 @@ def begin() -> None:
 
 
 def rests() -> bool:
-    """Return whether this is a persistent interpreter, which waits for snippets with an empty stack."""
+    """Return whether this is a persistent interpreter.
+
+    Between snippets, a persistent interpreter returns to the host, so that its call stack is empty.
+    """
     return bool(_runners) and _runners[0].persistent
 
 
 def go_on() -> bool:
-    """Handle the next request in a persistent interpreter. Return True if it is idle again."""
+    """Handle a persistent interpreter's next request. Return True if the interpreter is idle again."""
     _runners[0].handle_request()
     return True
 

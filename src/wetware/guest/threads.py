@@ -59,9 +59,10 @@ def join_all() -> None:
 
 
 def pause_others(*, last_turn: bool = False) -> None:
-    """Let other threads run only while this one waits for a lock.
+    """Let other threads run only while this thread waits for a lock.
 
-    With `last_turn`, they first get one more turn, so that a thread that was just told to stop can end.
+    With `last_turn`, the other threads first get one more chance to run, so that a thread that was just told
+    to stop can end.
     """
     if are_running():
         if last_turn:
@@ -78,12 +79,15 @@ def resume_others() -> None:
 
 
 def running_names() -> list[str]:
-    """Return the names of the threads that prevent saving the session. Idle workers of pools do not."""
+    """Return the names of the threads that prevent saving the session. Idle pool workers are excluded."""
     return [thread.name for thread, pool in _idle_pools().items() if pool is None]
 
 
 def end_idle_workers() -> bool:
-    """End the workers of all pools, if those are the only threads and are idle. Return True if any ended."""
+    """End all pool workers if they are idle and there are no other threads besides the main thread.
+
+    Return True if any worker ended.
+    """
     pools = list(_idle_pools().values())
     if None in pools:
         return False
@@ -107,7 +111,10 @@ def prepare_snapshot() -> None:
 
 
 def _idle_pools() -> dict[threading.Thread, Any]:
-    """Map each other thread to its pool if it is waiting for work, or to None. A pool has `end_workers`."""
+    """Map each thread except the main thread to its pool if it is an idle worker, or else to None.
+
+    Each returned pool has an `end_workers` method.
+    """
     frames = sys._current_frames()  # noqa: SLF001 - there is no other way
     # A thread of `_thread` that has called `current_thread` stays listed after its end, but has no frame.
     others = [each for each in threading.enumerate() if each.ident != _MAIN_IDENT and each.ident in frames]
@@ -118,7 +125,10 @@ def _idle_pools() -> dict[threading.Thread, Any]:
 
 
 def _idle_pool_of(thread: Any, running: CodeType) -> Any:
-    """Return the pool of a worker that is between two calls, or None. `running` is its innermost code."""
+    """Return a thread's pool if the thread is a worker that is waiting for a call, or else None.
+
+    `running` is the code object of the thread's innermost frame.
+    """
     target = getattr(thread, "_target", None)
     pools: Any = sys.modules.get("wetware.guest.pools")
     if pools is not None and isinstance(workers := getattr(target, "__self__", None), pools.Workers):
@@ -133,7 +143,7 @@ def _idle_pool_of(thread: Any, running: CodeType) -> Any:
 def _executors_have_work() -> bool:
     """Return whether any executor has an unfinished call.
 
-    Their queues do not show this: a queue hands a call directly to a waiting worker.
+    Checking the executors' queues is not enough, because a queue hands a call directly to a waiting worker.
     """
     executors: Any = sys.modules.get(_EXECUTORS)
     if executors is None:

@@ -92,7 +92,11 @@ class Execute(NamedTuple):
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class _Session:
-    """The state of one client: the acknowledged sequence number `done`, and the results of later commands."""
+    """The state of one client's session.
+
+    The client has acknowledged the results up to sequence number `done`. `results` holds the results of later
+    commands.
+    """
 
     done: int = 0
     results: dict[int, tuple[bool, bytes]] = field(default_factory=dict)
@@ -173,7 +177,10 @@ class Sessions:
         return tuple.__new__(Answer, (verdict, execute.session, execute.sequence, result))
 
     def snapshot(self) -> bytes:
-        """Serialize the table in order of use. The bytes are identical on replicas at the same index."""
+        """Serialize the sessions in the order of their last use.
+
+        Replicas that have applied the same index produce identical bytes.
+        """
         parts = [_TABLE_HEADER.pack(len(self._table))]
         for number, session in self._table.items():
             parts.append(_SESSION_HEADER.pack(number, session.done, len(session.results)))
@@ -207,7 +214,9 @@ class Sessions:
 
 
 def open_session(nonce: bytes = b"") -> bytes:
-    """Encode an entry that opens a session. If proposed twice, it opens two, and one stays unused.
+    """Encode an entry that opens a session.
+
+    If the entry is proposed twice, two sessions are opened, and one of them stays unused.
 
     Args:
         nonce: up to 64 bytes that are returned in the result, so that the proposer can recognise it.
@@ -249,7 +258,7 @@ class ClientSession:
 
     @property
     def done(self) -> int:
-        """The number up to which all commands have been answered."""
+        """The sequence number up to which all commands have been answered."""
         return self._done
 
     def next(self) -> int:

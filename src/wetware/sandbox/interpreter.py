@@ -209,7 +209,7 @@ class Interpreter:
     def ended(self) -> ExitReason | None:
         """The exit reason, or None while the interpreter runs.
 
-        If this object killed the process, it is the reason for that kill.
+        If this object killed the process, the exit reason says why it did so.
         """
         if not self._tasks or not self._tasks[2].done():
             return None
@@ -299,7 +299,10 @@ class Interpreter:
         return await sessions.taken(rested, self._limits)  # outside the lock: snippets can run again
 
     async def _capture_process(self) -> Any:
-        """Capture the idle process, for `Sessions.taken`. The caller must hold the lock."""
+        """Capture the state of the idle process, to pass to `Sessions.taken`.
+
+        The caller must hold the lock.
+        """
         return await sessions_of(self._node).rest(self._process, self._send({"rest": True}))
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
@@ -398,10 +401,11 @@ class Interpreter:
             await asyncio.wait([self._tasks[2]])
 
     async def _wait_for_reply(self, *, checked: bool) -> dict[str, Any] | None:
-        """Wait for the reply. Return None if the process ended without one, or wrote too much.
+        """Wait for the snippet's reply.
 
-        With `checked`, the snippet's output limit applies. Otherwise only a higher limit does, which protects
-        the host's memory.
+        Return None if the process ended without a reply, or wrote too much output. With `checked`, the
+        snippet's output limit applies. Otherwise only a higher limit applies, which protects the host's
+        memory.
         """
         while True:
             self._changed.clear()

@@ -34,7 +34,10 @@ _LENGTH_HEX_DIGITS: Final = 8
 
 
 def new_token() -> str:
-    """Return a random marker for one process's replies, which the snippet's source cannot contain."""
+    """Return a random token that marks one process's replies in its output.
+
+    The token is unpredictable, so a snippet's source cannot contain it.
+    """
     return secrets.token_hex(16)
 
 
@@ -51,7 +54,10 @@ def framed(encoded: bytes) -> bytes:
 
 
 def limit_of(reply: Mapping[str, Any] | None, output: bytearray, token: str) -> Limit | None:
-    """Return the limit that the reply or its value exceeded, if any. The output must be complete."""
+    """Return the size limit that the reply or its value exceeded, or None.
+
+    `output` must be the process's complete output.
+    """
     if reply is None:
         return Limit("reply", None, MAX_REPLY) if token.encode() in output else None
     return Limit("value", reply["too_large"], MAX_VALUE) if "too_large" in reply else None

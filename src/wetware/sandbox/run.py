@@ -246,7 +246,10 @@ async def program_of(node: Spawner, options: dict[str, Any]) -> bytes | Path:
 
 
 def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
-    """Build the first request to an interpreter, leaving only the arguments of `spawn` in `options`."""
+    """Build the first request to an interpreter from `options`.
+
+    The options that the request consumes are removed, so that only the arguments for `spawn` remain.
+    """
     files = {name: as_bytes(content) for name, content in (options.pop("files", None) or {}).items()}
     if (size := sum(map(len, files.values()))) > MAX_FILE_BYTES:
         raise LimitError(
@@ -269,7 +272,10 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
 
 
 def apply_output_limit(reason: ExitReason, output: bytearray, errors: bytearray, allowed: int) -> ExitReason:
-    """Truncate output that exceeds the limit. Return the `Limit` if it was exceeded, or else `reason`."""
+    """Truncate `output` and `errors` in place if together they exceed `allowed` bytes.
+
+    Return a `Limit` exit reason if they were truncated. Otherwise return `reason` unchanged.
+    """
     used = len(output) + len(errors)
     if used <= allowed:
         return reason
@@ -313,7 +319,8 @@ def as_bytes(stdin: object) -> bytes:
 def export_capabilities(given: Mapping[str, object] | None) -> tuple[list[str], dict[str, Client | Server]]:
     """Convert the given objects to capabilities.
 
-    Returns the names of those that are host objects, which become variables, and all capabilities by name.
+    Return the names of the Python functions and objects, which become variables in the snippet, and a mapping
+    of all capabilities by name.
     """
     names: list[str] = []
     capabilities: dict[str, Client | Server] = {}

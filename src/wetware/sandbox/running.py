@@ -122,7 +122,7 @@ class Running:
             return reason, None
 
     def flush_output(self) -> None:
-        """Pass the remaining output to `on_output`. The reply must already have been removed."""
+        """Pass the remaining output to `on_output`. The snippet's reply must already be removed from it."""
         if self._forwarders is not None:
             self._forwarders[0].rest(self.output)
             self._forwarders[1].rest(self.errors)
@@ -201,7 +201,7 @@ class _OutputForwarder:
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
 
     def more(self, stream: bytearray) -> None:
-        """Deliver new text, up to the reply marker or a possible prefix of it."""
+        """Pass new text to the callback, stopping before the reply marker or any text that may start it."""
         end = len(stream)
         if self._token:
             found = stream.find(self._token, self._position)

@@ -65,7 +65,7 @@ class TracedCalls:
         self.parent, self._count = set_span_in_context(span), 0
 
     def leave(self, span: Span) -> None:
-        """Record the total number of calls on `span`, if there were too many to give each its own span."""
+        """Record the total number of calls on `span`, if there were too many calls to trace individually."""
         if self._count > MAX_CALL_SPANS:
             span.set_attribute("wetware.calls", self._count)
 
@@ -97,9 +97,9 @@ class TracedCalls:
 
 
 class _TracedObject(HostObject_Server):
-    """Calls a host function with the call's span active, so that spans it creates become children.
+    """Calls a host function with the call's span active, so that the function's spans become children.
 
-    A membrane cannot do that, because it forwards the call later, in another context.
+    A membrane cannot activate the span, because it forwards the call later, in another context.
     """
 
     __slots__ = ("_calls", "_name", "_target")

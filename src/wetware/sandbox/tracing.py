@@ -66,7 +66,10 @@ class Traced:
 
 @contextmanager
 def current_span(tracer: Tracer, name: str, **options: Any) -> Iterator[Span]:
-    """Start a span and make it current. On an exception, mark it as failed and record only the type."""
+    """Start a span and make it current.
+
+    If an exception occurs, mark the span as failed, and record only the exception's type.
+    """
     with tracer.start_as_current_span(
         name, record_exception=False, set_status_on_exception=False, **options
     ) as span:
@@ -140,7 +143,10 @@ def traced_send(queue: str, count: int) -> Iterator[str]:
 
 @contextmanager
 def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> Iterator[Traced | None]:
-    """Trace one job attempt or function turn, with a link to the span from `traced_send`."""
+    """Trace one attempt of a job, or one period of execution of a durable function.
+
+    The new span links to the span from `traced_send`.
+    """
     if (tracer := _tracer()) is None:
         yield None
         return

@@ -25,7 +25,10 @@ APPROVAL_NOTIFIER_NAME: Final = "ww.asking"
 
 
 def approval_notifier_for(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
-    """Return the notifier capability for a remote process, or {} if no leash requires approval."""
+    """Return a capability, by name, that tells a remote node when calls are waiting for approval.
+
+    Return {} if none of `capabilities` is behind a leash (a policy-enforcing proxy) that requires approval.
+    """
     watches = deciding(capabilities)
     return {APPROVAL_NOTIFIER_NAME: _ApprovalWaitNotifier(watches)} if watches else {}
 
@@ -37,7 +40,7 @@ class _ApprovalWaitNotifier(Asking_Server):
         self._watches = watches
 
     async def changed(self, *, asked: bool, context: Any) -> Any:
-        """Wait until the state differs from `asked`, and return the new state."""
+        """Wait until the "waiting for approval" state differs from `asked`, and return the new state."""
         changed_event = asyncio.Event()
         for watch in self._watches:
             watch.watchers.append(changed_event.set)
@@ -52,7 +55,10 @@ class _ApprovalWaitNotifier(Asking_Server):
 
 
 async def track_approval_waits(asking: Asking, watch: Stopwatch) -> None:
-    """Run a local stopwatch whenever the spawner is waiting for approval, until the connection fails."""
+    """Keep `watch` running whenever the remote spawner reports that it is waiting for approval.
+
+    Return when the connection to the spawner fails.
+    """
     try:
         while True:
             if (await asking.changed(asked=watch.is_running)).asked:

@@ -127,7 +127,10 @@ def as_capability(given: object) -> Client | Server:
 
 
 def methods_of(held: Client | Server) -> Collection[str] | None:
-    """Return the method names of an exported object ("" for a function), or None for other capabilities."""
+    """Return the method names of an exported object, or None if `held` is another kind of capability.
+
+    An exported function has one method, whose name is "".
+    """
     return held.functions.keys() if isinstance(held, _ExportedObject) else None
 
 

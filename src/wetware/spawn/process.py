@@ -41,9 +41,9 @@ async def _without_timeout(request: Awaitable[Any]) -> Any:
 
 
 class ProcessCapability(ProcessClient):
-    """A process capability that can be passed on.
+    """The capability for a process, which can be passed to other processes.
 
-    Calling it returns the capability that the program offers.
+    Calling this object returns the capability that the process's program offers.
     """
 
     __slots__ = ("_ask",)
@@ -52,7 +52,7 @@ class ProcessCapability(ProcessClient):
 
     @classmethod
     def wrap(cls, process: ProcessClient, ask: RequestRunner) -> Self:
-        """Cast a process client to this class. Its calls are awaited through `ask`."""
+        """Cast a process client to this class. `ask` is the function that awaits the responses to calls."""
         made = process._as(cls)  # noqa: SLF001 - its way to cast
         made._ask = ask  # noqa: SLF001 - of this class
         return made

@@ -69,14 +69,17 @@ class SpawnSpec(TypedDict, total=False):
 
 
 def is_isolated(isolation: str) -> bool:
-    """Return whether `isolation` requests a separate operating-system process. Raises `LocalError`."""
+    """Return whether `isolation` requests a separate operating-system process.
+
+    Raises `LocalError` if the value is invalid.
+    """
     if isolation not in ("shared", "process"):
         raise LocalError(f"invalid isolation {isolation!r}; choose 'shared' or 'process'")
     return isolation == "process"
 
 
 def capability_of(value: Any) -> Any:
-    """Return the capability that a wetware object (a channel, say) wraps, or else `value` itself.
+    """Return the capability inside a wetware object such as a channel. Return other values unchanged.
 
     The caller's own objects are never unwrapped, because a capability that they hold may be private.
     """

@@ -144,7 +144,10 @@ class RemoteUsage:
         usage.bytes += totals.bytes - before.bytes
 
     async def refresh(self) -> None:
-        """Query the node. If the process handle or the node is gone, the last report becomes final."""
+        """Fetch the current usage from the node.
+
+        If the process handle or the node is gone, the last reported usage becomes final.
+        """
         ask = self._query()
         try:
             if ask is not None:

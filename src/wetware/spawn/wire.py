@@ -128,7 +128,7 @@ def _output(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
 
 
 def _limits(limits: Limits | Limits_Fields | None) -> Limits_Fields:
-    """Return the limits that differ from the defaults. The node caps them at the spawner's."""
+    """Return the limits that differ from the defaults. The node caps them at the spawner's limits."""
     if limits is None or not is_dataclass(limits):
         return limits or {}
     return _non_default_limits(limits)

@@ -122,7 +122,10 @@ class Caller(Waker, Protocol):
         """Count a short write. After several short writes, the guest starts buffering its output."""
 
     def interrupted(self) -> bool:
-        """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted."""
+        """Interrupt the guest if its stdin is readable or at EOF.
+
+        Return True if the guest was interrupted.
+        """
 
     def wake_at(self, deadline: int) -> None:
         """Schedule a wake-up at a `time.monotonic_ns` time."""
@@ -131,17 +134,18 @@ class Caller(Waker, Protocol):
         """Return the scheduler of the process's threads, creating it on first use."""
 
     def run_loop_callbacks(self) -> bool:
-        """Run the `call_on_loop` callbacks if on the event loop's thread. Return True if any ran.
+        """Run the callbacks that `call_on_loop` has queued, if this is the event loop's thread.
 
-        This is for a host call that would otherwise block until those callbacks have run.
+        Return True if any callback ran. A host call uses this if it would otherwise block until the callbacks
+        have run.
         """
 
     def moves_to_loop(self) -> bool:
-        """Return whether the process should block now, and continue on the event loop's thread."""
+        """Return whether the process should yield now, so that it can continue on the event loop's thread."""
 
 
 class Guest(Caller, Protocol):
-    """A process whose wasmtime store a program sets up.
+    """The interface that a `Program` uses to set up a process's wasmtime store.
 
     Attributes:
         context: The store's context, for wasmtime calls.

@@ -140,7 +140,9 @@ class Component:
 
 
 class Engine:
-    """A wasmtime engine, in one of the three configurations (invariant 1).
+    """A wasmtime engine with the `NODE`, `WORKER` or `COMMAND` configuration.
+
+    See invariant 1 in the module docstring.
 
     Args:
         interpreted: Whether to interpret programs (wasmtime's Pulley), as on a platform without a compiler
@@ -211,9 +213,10 @@ class Engine:
         self.address = capi.engine_new(config)
 
     def with_memories(self, memories: Memories, *, command: bool = False) -> Engine:
-        """Create a companion engine with its own memory allocator, which ticks and closes with this one.
+        """Create a companion engine that has its own memory allocator.
 
-        It is a worker engine if this one is. Otherwise `command` selects its configuration.
+        The companion's epoch advances with this engine's, and both close together. If this is a worker
+        engine, so is the companion. Otherwise `command` selects the companion's configuration.
         """
         other = Engine(
             interpreted=self.interpreted,
@@ -280,9 +283,9 @@ class Engine:
         return out.value
 
     def leave(self, store: int, held: object) -> None:
-        """Defer a store's deletion until `tidy`.
+        """Defer the deletion of a wasmtime store until `tidy` is called.
 
-        The store refers to `held`, which is kept alive until then.
+        `held` is an object that the store refers to. It is kept alive until the store is deleted.
         """
         self._deferred_stores.append((store, held))
         if len(self._deferred_stores) > MAX_DEFERRED_STORES:
@@ -314,7 +317,7 @@ class Engine:
         self._stacks.rest()
 
     def tick(self) -> None:
-        """Advance the epoch, which ends every running fiber's time slice at its next loop or call."""
+        """Advance the epoch, so that running fibers yield at their next loop iteration or function call."""
         capi.engine_increment_epoch(self.address)
         for other in self._companions:
             capi.engine_increment_epoch(other.address)

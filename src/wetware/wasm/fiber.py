@@ -104,7 +104,7 @@ class FiberScheduler(Protocol):
 
 
 class Fiber:
-    """The engine's half of a process.
+    """The part of a process that runs in the engine: a guest's wasmtime store and its separate stack.
 
     Args:
         scheduler: The scheduler that polls the fiber.
@@ -216,10 +216,10 @@ class Fiber:
         self.clock_base = time.monotonic_ns()
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
-        """Attach the channel to the host as descriptor 3, either directly or behind a listener.
+        """Attach the channel to the host as descriptor 3, either directly or behind a listening socket.
 
-        With `late`, descriptor 3 keeps the meaning that it has on any other WASI host until the process
-        reads, writes or accepts on it (`open_channel`).
+        With `late`, the channel is attached only when the process first reads, writes or accepts on
+        descriptor 3 (`open_channel`). Until then, the descriptor behaves as on any other WASI host.
         """
         self.deferred_channel = (channel, listening)
         self._reader = channel.reader
@@ -270,7 +270,10 @@ class Fiber:
         self._scheduler.wake(self)
 
     def call_on_loop(self, callback: Callable[[], object]) -> None:
-        """Schedule `callback` on the event loop: after this slice, or in `run_loop_callbacks`."""
+        """Schedule `callback` on the event loop.
+
+        It runs after this time slice, or in `run_loop_callbacks`.
+        """
         self._loop_thread.call(self, callback)
 
     def run_loop_callbacks(self) -> bool:
@@ -278,7 +281,7 @@ class Fiber:
         return self._loop_thread.run_callbacks(self)
 
     def moves_to_loop(self) -> bool:
-        """Return whether the fiber should block now, and continue on the event loop's thread."""
+        """Return whether the fiber should yield now, so that it can continue on the event loop's thread."""
         return self._loop_thread.takes_over(self)
 
     def interrupted(self) -> bool:
@@ -332,7 +335,7 @@ class Fiber:
             output.suspend()
 
     def take_response_count(self) -> int:
-        """Return how often the guest has drained its input from the host since the last call."""
+        """Return how many times the guest has read all pending input from the host since the last call."""
         if self._reader is None:
             return 0
         emptied, self._emptied = self._emptied, self._reader.emptied
@@ -340,7 +343,7 @@ class Fiber:
 
     # --- lifecycle ---
     def new_store(self, table_cap: int) -> None:
-        """Create a store and its native block. Each of its tables may have `table_cap` elements."""
+        """Create the wasmtime store and the host's native state. `table_cap` limits each table's size."""
         program = self.program
         self._native = native = _Block()
         self.block = block = ctypes.addressof(native)
@@ -355,7 +358,7 @@ class Fiber:
         capi.store_limiter(store, -1, table_cap, *program.counts)  # `take_memory` limits memories
 
     def out_pointers(self) -> tuple[int, int]:
-        """Return the addresses of the store's instance and of the error of its future."""
+        """Return the addresses at which wasmtime writes the new instance and the future's error."""
         return self.block + _INSTANCE, self.block + _ERROR
 
     def _create(self) -> None:
@@ -436,7 +439,7 @@ class Fiber:
         return trap_reason(trap, error) if trap or error else None
 
     def next_phase(self) -> bool:
-        """Collect the finished future's result, and start the next phase. Return True after the last."""
+        """Collect the finished future's result, and start the next phase. Return True if no phase is left."""
         if (failure := self.finish_future()) is not None:
             self.reason = failure
             return True
@@ -523,7 +526,7 @@ class Fiber:
         return over is None
 
     def held(self) -> int:
-        """Return the bytes of private memory: everything except the unmodified part of the image."""
+        """Return the process's private memory in bytes, excluding unmodified pages of the shared image."""
         return self.memory_bytes - self.unchanged
 
     def recount(self) -> Limit | None:
@@ -533,7 +536,7 @@ class Fiber:
         return None if self.owner is None else self._scheduler.cover(self)
 
     def _blame_limit(self, reason: Trapped | Exited) -> ExitReason:
-        """Return the reason for an abnormal exit: a limit that refused a request, or else `reason`."""
+        """Return the limit that caused an abnormal exit by refusing a request, or else `reason`."""
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:
                 capi.global_get(self.context, self.block + _EXTERN + 8, self.block + _VALUE)

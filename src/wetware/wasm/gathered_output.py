@@ -31,7 +31,7 @@ __all__ = ["BufferedGuestOutput", "Watch"]
 
 
 class Watch(Protocol):
-    """Flushes the buffered output of a process that has no time slices (`isolation/guest_watch.py`)."""
+    """Flushes the buffered output of a process that is never preempted (`isolation/guest_watch.py`)."""
 
     lock: threading.Lock
 
@@ -80,7 +80,7 @@ class BufferedGuestOutput:
 
     # --- called while the process is not running ---
     def allow(self, descriptor: int, output: Output) -> None:
-        """Allow the guest to buffer further writes to a stream, after the host has accepted one."""
+        """Allow the guest to buffer further writes to a stream. Call this after the host accepts a write."""
         if hasattr(output, "add") and self.lost is None and self._is_below_limit():
             self._header[ALLOWED // 4] = 1 << descriptor
             if self._watch is not None:
@@ -105,7 +105,8 @@ class BufferedGuestOutput:
     def take(self) -> None:
         """Write the buffered output, but leave the buffer unchanged.
 
-        The guest may have been preempted in the middle of a write, and would then append at the old end.
+        The guest may have been preempted in the middle of a write. When it resumes, it appends at the
+        buffer's previous end, so the buffer must not be emptied.
         """
         if self._header[0] > self._flushed_bytes:
             with self._lock:
@@ -124,9 +125,10 @@ class BufferedGuestOutput:
 
     # --- called by the watch ---
     def show(self, *, last: bool = False) -> bool:
-        """Flush the buffer if it has not grown since the last call. Return True if there was any activity.
+        """Flush the buffer if it has not grown since the last call.
 
-        After a call with `last`, the guest buffers nothing until the host accepts another write.
+        Return True if the buffer was flushed or its size has changed. With `last`, the guest also stops
+        buffering until the host accepts another write.
         """
         with self._lock:
             if self._closed:

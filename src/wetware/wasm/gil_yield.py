@@ -32,7 +32,7 @@ _BUSY_FRACTION: Final = 0.8
 
 
 class GilYield:
-    """Monitors one event loop, on the loop's own thread.
+    """Briefly pauses a busy event loop, so that other threads can take the GIL. Runs on the loop's thread.
 
     Args:
         loop: The event loop.
@@ -74,7 +74,7 @@ class GilYield:
         self.handle: TimerHandle | None = None
 
     def begin(self) -> None:
-        """Start monitoring, because a runner has work. Monitoring stops when all runners are idle."""
+        """Start monitoring the loop, because a runner thread has work. It stops when all runners are idle."""
         if not self._watching:
             self._watching = True
             self._schedule_check(self._busy_check_seconds)

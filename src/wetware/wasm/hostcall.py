@@ -51,7 +51,10 @@ class Fault(Exception):  # noqa: N818 - control flow, internal to this package
 
 
 def raising(fault: BaseException) -> Callable[..., int | None]:
-    """Return an attempt that re-raises a callback's exception, which must not unwind through the engine."""
+    """Return a host call implementation that re-raises `fault`, an exception caught in a callback.
+
+    The callback cannot raise the exception itself, because exceptions must not unwind through the engine.
+    """
 
     def report(_caller: Caller, *_arguments: Any) -> int | None:
         raise fault

@@ -72,12 +72,15 @@ _writev.argtypes = (ctypes.c_int, _size, ctypes.c_ulong, _size, ctypes.c_ulong, 
 
 
 def is_guest_memory(initial_size: int) -> bool:
-    """Return whether a memory that the engine requests is the interpreter's own (invariant 3)."""
+    """Return whether the engine is requesting the Python interpreter's main memory, judging by its size.
+
+    See invariant 3 in the module docstring.
+    """
     return initial_size > MAX_AUXILIARY_BYTES
 
 
 class _LatestSnapshot:
-    """The most recent snapshot of one process's memory; initially the image that it started from."""
+    """The most recent snapshot of one process's memory. Initially this is the process's starting image."""
 
     __slots__ = ("image",)
 
@@ -86,7 +89,7 @@ class _LatestSnapshot:
 
 
 def _changed_pages(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
-    """Yield the pages among `parts` that differ from an image, or from the zeros after it."""
+    """Yield the pages in `parts` that differ from `image`. Pages beyond the image are compared with zeros."""
     for begin, size, address in parts:
         inside = max(0, min(size, image.size - begin))
         for at, count in differences(address, image.address + begin, inside):
@@ -97,10 +100,10 @@ def _changed_pages(parts: Iterable[Part], image: MemoryImage) -> Iterator[Part]:
 
 
 class MemoryCopy:
-    """A copy of a process's dirty pages, taken between two of its calls.
+    """A copy of a process's dirty pages, taken between two calls into the process.
 
-    The process can continue immediately while `image` runs in parallel. Finding and storing the real changes
-    takes several times as long as the copy.
+    Finding and storing the pages that really changed takes several times as long as copying. The `image`
+    method does that work, and can run while the process continues.
     """
 
     def __init__(self, memory: _Memory) -> None:
@@ -208,7 +211,10 @@ class _Memory:
             yield Part(begin - start, end - begin, begin)
 
     def _reset_operations(self, written: bytes) -> tuple[_CopyBatch, list[tuple[int, int]]]:
-        """Return the copies that restore the image, and the (start, size) of dirty ranges after it."""
+        """Return the copy operations that restore the image, and the dirty ranges beyond the image's end.
+
+        Each range is a (start, size) pair.
+        """
         to_image, image_end = self.image.address - self.address, self.address + self.image.size
         copies, grown = [], []
         for begin, end in regions(written):
@@ -236,7 +242,10 @@ class _CopyBatch:
 
 
 def _copy_all(copies: _CopyBatch) -> None:
-    """Perform a batch of copies in one system call that releases the GIL, or else one at a time."""
+    """Perform a batch of copies in one system call, which releases the GIL.
+
+    If that is not possible, perform the copies one at a time.
+    """
     count = len(copies.copies)
     if count <= _CopyBatch.MAX_COUNT:
         sources, targets = ctypes.addressof(copies.sources), ctypes.addressof(copies.targets)
@@ -286,7 +295,11 @@ class ImageMemories(Memories):
     memory_of = _memory_of
 
     def share(self, fiber: Any, size: int, address_space: int) -> _Memory | None:
-        """See `Memories.share`. Raises `OSError` if the request is large, but not for the shared memory."""
+        """Return the process's memory if a thread's store is requesting it, or else None (`Memories.share`).
+
+        Raises `OSError` if the request is as large as an interpreter's memory, but may not use the shared
+        memory.
+        """
         if not is_guest_memory(size):
             return None
         memory: _Memory = fiber.threads.memory

@@ -129,7 +129,7 @@ class Limits:
 
     @property
     def own(self) -> Limits:
-        """A copy without the `total_` limits, for a child that already shares the subtree's budget."""
+        """A copy without the `total_` limits, for a child process that already shares its parent's budget."""
         from dataclasses import replace  # slow to import, and not needed by `ww run`
 
         return replace(self, total_processes=None, total_memory=None, total_cpu=None)

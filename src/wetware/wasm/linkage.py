@@ -82,7 +82,7 @@ class Linkage:
         return out.value
 
     def files_base(self) -> int:
-        """Return a linker with wasmtime's path functions, and wetware's versions of all others."""
+        """Return a linker that has wasmtime's WASI functions for paths, and wetware's for everything else."""
         with self._lock:
             if not self._files_base:
                 linker = self._linker()
@@ -93,7 +93,7 @@ class Linkage:
             return self._files_base
 
     def router_base(self) -> int:
-        """Return a linker with wasmtime's functions in the WASI module, and wetware's in `ww`."""
+        """Return a linker that has wasmtime's WASI functions, plus wetware's versions in the module `ww`."""
         with self._lock:
             if not self._router_base:
                 linker = self._linker()
@@ -115,9 +115,9 @@ class Linkage:
     def router_modules(
         self, imported: frozenset[str], streams: int, directories: int, limit: int, *, late: bool
     ) -> _RouterModules:
-        """Return the trampolines and router, which are compiled once per combination of arguments.
+        """Return the compiled trampoline and router modules, which dispatch WASI calls by descriptor.
 
-        The caller must release them with `leave`.
+        The modules are compiled once per combination of arguments. The caller must release them with `leave`.
         """
         key = (imported, streams, directories, limit, late)
         with self._lock:
@@ -153,9 +153,10 @@ class _RouterModules:
 
 
 class Routing:
-    """The extra instances of a process with directories, which are created around the guest's own.
+    """The helper instances that dispatch file calls for a process with granted directories.
 
-    The phases are 0 for the trampolines, 1 for the guest and 2 for the router. The guest's `_start` follows.
+    Phase 0 instantiates the trampolines, phase 1 the guest, and phase 2 the router. The guest's `_start` is
+    called afterwards.
     """
 
     __slots__ = (
@@ -191,9 +192,9 @@ class Routing:
         self.listings = Listings()
 
     def begin(self, fiber: Guest, phase: int, guest: int, trap: int, error: int) -> int:
-        """Start instantiating this phase's module, and return the future.
+        """Start instantiating the module for this phase, and return the future.
 
-        The guest's handle goes to `guest`.
+        The handle of the guest's instance is written to the address `guest`.
         """
         context = fiber.context
         router = self.router_address

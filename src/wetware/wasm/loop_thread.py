@@ -51,7 +51,7 @@ DEBT_FACTOR: Final = 10
 
 
 class LoopThread:
-    """The event loop's thread as a runner of short slices. Must be created on that thread.
+    """Runs fibers with short time slices on the event loop's own thread. Create it on that thread.
 
     Args:
         loop: The event loop.
@@ -93,7 +93,11 @@ class LoopThread:
 
     # --- which fibers run here ---
     def take(self, fiber: Fiber) -> bool:
-        """Queue a woken fiber here if called on this thread and invariant 2 allows it. Requires the lock."""
+        """Queue a woken fiber to run on the event loop's thread, and return whether it was queued.
+
+        The fiber is queued only if this is called on the loop's thread, and invariant 2 in the module
+        docstring allows it. The caller must hold the scheduler's lock.
+        """
         if get_ident() != self._ident or not self._may_run_here(fiber, polling=0):
             return False
         fiber.state = "ready"
@@ -114,7 +118,7 @@ class LoopThread:
         return fiber.moving_to_loop
 
     def _may_run_here(self, fiber: Fiber, polling: int) -> bool:
-        """Return whether a fiber may run on this thread (invariant 2).
+        """Return whether a fiber may run on the event loop's thread (invariant 2 in the module docstring).
 
         `polling` is the number of busy threads to ignore.
         """
@@ -127,7 +131,10 @@ class LoopThread:
         return not (others or self._other_callbacks() > fiber.called_from_runner)
 
     def begins(self, fiber: Fiber) -> bool:
-        """Return whether a new process should run here immediately (invariant 1). Call on this thread."""
+        """Return whether a new process should start immediately on the event loop's thread.
+
+        Call this on that thread. See invariant 1 in the module docstring.
+        """
         program = fiber.program
         if not program.brief or fiber.suspended or fiber.has_files:
             return False
@@ -141,7 +148,7 @@ class LoopThread:
         return self._callbacks.others(besides=self._gil_yield.handle)
 
     def account(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
-        """Record a slice's duration, which decides whether later slices may run here.
+        """Record the duration of a time slice, which decides whether later slices may run on this thread.
 
         Args:
             fiber: The fiber that ran.
@@ -177,7 +184,7 @@ class LoopThread:
 
     # --- running them ---
     def _run(self) -> None:
-        """Run queued fibers for at most one quantum. The rest wait for the next loop iteration."""
+        """Run queued fibers for at most `Thresholds.quantum`. Any others wait for the next loop iteration."""
         self._quantum_start = begun = now = time.monotonic_ns()
         self._running = True
         quantum = self.thresholds.quantum
@@ -207,12 +214,18 @@ class LoopThread:
 
     # --- callbacks ---
     def call(self, fiber: Fiber, callback: Callable[[], object]) -> None:
-        """Schedule a fiber's `callback` on the loop. Called by the thread that polls it (invariant 4)."""
+        """Schedule a fiber's `callback` on the event loop.
+
+        The thread that polls the fiber calls this. See invariant 4 in the module docstring.
+        """
         fiber.called_from_runner = get_ident() != self._ident
         self.call_soon(callback)
 
     def call_soon(self, callback: Callable[[], object]) -> None:
-        """Schedule `callback` on the loop from any thread. During a slice here, it runs right afterwards."""
+        """Schedule `callback` on the event loop, from any thread.
+
+        If a fiber is running on the loop's thread, the callback runs right after that fiber's time slice.
+        """
         if get_ident() != self._ident:
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(callback)
@@ -222,9 +235,10 @@ class LoopThread:
             self._loop.call_soon(callback)
 
     def run_callbacks(self, fiber: Fiber) -> bool:
-        """Run a fiber's queued callbacks on this thread before it blocks. Return True if any ran.
+        """Run a fiber's queued callbacks on this thread before the fiber blocks. Return True if any ran.
 
-        If another fiber is ready, they run after the slice instead (invariant 4).
+        If another fiber is ready, the callbacks run after the time slice instead (invariant 4 in the module
+        docstring).
         """
         if (
             not self._pending

@@ -113,7 +113,7 @@ def refusal(why: str) -> int:
 def has_addresses() -> bool:
     """Return whether the address space fits thousands of memories with wasmtime's default reservation.
 
-    It may not under `ulimit -v`, or on aarch64 kernels that are limited to 512 GiB.
+    The address space can be too small under `ulimit -v`, or on aarch64 kernels that limit it to 512 GiB.
     """
     try:
         unmap(map_pages(0, _PROBE_BYTES, PROT_NONE, ANONYMOUS), _PROBE_BYTES)
@@ -246,7 +246,7 @@ class Memories:
         return Memory(size, reserved, guard)
 
     def share(self, _fiber: Any, _size: int, _address_space: int) -> Any:
-        """Return the shared memory if that is what a thread's store requests, or else None."""
+        """Return the process's shared memory if a thread's store is requesting it, or else None."""
 
     def give_back(self, memory: Any) -> None:
         """Take back a memory whose store is deleted, and pool or unmap it."""
@@ -269,7 +269,10 @@ class Memories:
             each.unmap()
 
     def tidy(self) -> None:
-        """Reset the memories whose reset `give_back` has deferred. Only `ImageMemories` defers it."""
+        """Reset the returned memories that are still waiting for a reset.
+
+        Only `ImageMemories` defers resets.
+        """
 
     def rest(self) -> None:
         """Free the pooled memories."""

@@ -42,7 +42,7 @@ class MemoryLimitError(LimitError):
 
 @record(frozen=True, slots=True)
 class MemoryBudget:
-    """The division of a memory limit.
+    """How a process's memory limit is divided between its linear memories and its tables.
 
     Attributes:
         memory_bytes: The cap on all memories together, in bytes.
@@ -80,7 +80,10 @@ def memory_budget(memories: Sequence[MemoryType], tables: Sequence[TableType], l
 
 
 def _largest_cap(total: Callable[[int], int], low: int, high: int, allowed: int) -> int:
-    """Find the largest cap in `low..high` whose total is at most `allowed`. `low` must qualify."""
+    """Return the largest cap between `low` and `high` for which `total(cap)` is at most `allowed`.
+
+    `low` itself must satisfy that condition.
+    """
     while low < high:
         middle = (low + high + 1) // 2
         if total(middle) <= allowed:

@@ -92,7 +92,10 @@ class Part(NamedTuple):
 
 
 def overlay_runs(below: Iterable[Run], above: list[Run]) -> list[Run]:
-    """Return the runs that are visible when `above` overlays `below`. Both must be sorted by offset."""
+    """Return the page ranges that are visible when the ranges `above` overlay the ranges `below`.
+
+    Both lists must be sorted by offset.
+    """
     seen = list(above)
     first = 0
     for run in below:
@@ -113,8 +116,8 @@ def overlay_runs(below: Iterable[Run], above: list[Run]) -> list[Run]:
 def reserve(size: int) -> int:
     """Reserve address space for a file mapping, misaligned so that the kernel cannot use huge pages.
 
-    With huge pages, a process would keep 2 MiB resident around each byte that it reads, and the scan for
-    dirty pages would have to cover all of it.
+    With huge pages, reading one byte would make 2 MiB resident, and the scan for dirty pages would have to
+    cover all of those 2 MiB.
     """
     start = map_pages(0, size + _HUGE_PAGE_BYTES, 0, ANONYMOUS)
     address = start + (_MISALIGNMENT_BYTES - start) % _HUGE_PAGE_BYTES
@@ -174,7 +177,7 @@ class MemoryImage:
         return self.file.descriptor
 
     def after(self, size: int, changed: Iterable[Part]) -> MemoryImage:
-        """Return the image of a memory that started from this one.
+        """Return a new image that consists of this image with the `changed` pages laid over it.
 
         Args:
             size: The memory's size in bytes.
@@ -191,7 +194,7 @@ class MemoryImage:
         ]
 
     def _compacted_runs(self) -> list[Run]:
-        """Return the runs, merging small files into one to stay within `MAX_OVERLAY_FILES`."""
+        """Return the overlay's page ranges, after merging small files to stay within `MAX_OVERLAY_FILES`."""
         sizes: Counter[HeldFile] = Counter()
         for run in self.runs:
             sizes[run.file] += run.size
@@ -201,7 +204,7 @@ class MemoryImage:
         return overlay_runs(self.runs, _store_in_new_file(self.parts(small)))
 
     def _map_files(self, address: int) -> None:
-        """Map the files copy-on-write at an address, omitting the runs that are copied."""
+        """Map the image's files copy-on-write at an address, except the ranges that `put_changes` copies."""
         flags = mmap.MAP_PRIVATE | _MAP_FIXED
         map_pages(address, self._base, READ_WRITE, flags, self.file.descriptor)
         if self.size > self._base:
@@ -215,7 +218,10 @@ class MemoryImage:
         self.put_changes(address)
 
     def put_changes(self, address: int, since: int = 0) -> None:
-        """Copy the runs that are not mapped into the memory at `address`, from offset `since` onwards."""
+        """Copy the overlay pages that are not memory-mapped into the memory at `address`.
+
+        Ranges that lie entirely before the offset `since` are skipped.
+        """
         for run in self._copied_runs:
             if run.end > since:
                 _memmove(address + run.begin, self.address + run.begin, run.size)
@@ -245,7 +251,7 @@ def differences(one: int, other: int, size: int) -> Iterator[tuple[int, int]]:
 
 
 def joined(parts: Iterable[Part]) -> Iterator[Part]:
-    """Merge nearby parts into runs, including the small gaps between them."""
+    """Merge page ranges that are close together into one range, which includes the gaps between them."""
     last: Part | None = None
     for part in parts:
         if last is not None:

@@ -195,7 +195,9 @@ class Program:
 
     # --- methods for the scheduler ---
     def observe_first_slice(self, *, brief: bool, spent: bool) -> None:
-        """Record the length of a process's first slice, which decides where later processes start.
+        """Record the length of a process's first time slice.
+
+        This decides whether later processes of this program start on the event loop's thread.
 
         Args:
             brief: Whether the slice was short enough to run on the event loop's thread.
@@ -223,7 +225,7 @@ class Program:
         return known
 
     def commitment(self, memory: int) -> tuple[int, int]:
-        """Return the total bytes charged at spawn (`node_memory.py`), and the part that is for memories."""
+        """Return the total bytes charged at spawn (`node_memory.py`), and the share for linear memories."""
         budget = self.budget(memory)
         return budget.memory_at_first + budget.tables_at_most, budget.memory_at_first
 
@@ -237,8 +239,8 @@ class Program:
     def file_tree(self, _caller: Caller) -> FileTree | None:
         """Return a process's in-memory file tree, which exists alongside its granted directories.
 
-        Returns None if it has none. Writing elsewhere then fails, so no file is silently lost with the
-        process.
+        Return None if the process has no such tree. Writes outside the granted directories then fail, so no
+        file is silently lost when the process ends.
         """
         return None
 
@@ -273,7 +275,7 @@ class Program:
         raise NotImplementedError
 
     def following(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
-        """Start the phase after `phase`, and return its future, or None after the last."""
+        """Start the next startup phase after `phase`, and return its future. Return None if none is left."""
         raise NotImplementedError
 
     def outcome(self, _fiber: Guest) -> ExitReason:
@@ -292,9 +294,10 @@ class Program:
         return Limit("memory", None, fiber.limits.memory, str(reason)) if fiber.refused_memory else reason
 
     def refusals(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
-        """Return the exported counters of refused requests.
+        """Return the exported counters that record requests which a limit refused.
 
-        Each is (instance, export name, limit name). An instance of None is the guest's own.
+        Each counter is given as (instance, export name, limit name). If the instance is None, the guest's own
+        instance exports the counter.
         """
         return []
 

@@ -47,7 +47,7 @@ MAX_DEADLINE_SECONDS: Final = 1e9
 
 
 class Scheduler:
-    """The runner threads of one engine.
+    """Runs the fibers of one engine on a pool of runner threads.
 
     Args:
         engine: The fibers' engine, which must outlive the scheduler.
@@ -115,8 +115,8 @@ class Scheduler:
     def start(self, fiber: Fiber) -> ExitReason | None:
         """Start a fiber. The caller must hold `signal_mask`.
 
-        Returns the exit reason if the fiber has already ended, in which case `on_end` is not called;
-        otherwise None.
+        If the fiber ends during this call, return its exit reason without calling `on_end`. Otherwise return
+        None.
         """
         deadline = fiber.limits.deadline
         if deadline is not None:
@@ -233,7 +233,7 @@ class Scheduler:
             self._report(fiber, reason)
 
     def _turn(self, fiber: Fiber, index: int) -> ExitReason | None:
-        """Run one turn of a fiber that this thread owns. Return its exit reason if it has ended."""
+        """Run a fiber that this thread owns until it yields. Return its exit reason if it has ended."""
         polling, here = self._polling, index == len(self._threads)
         while True:
             if _pending_exit(fiber) is not None:

@@ -55,7 +55,7 @@ class _DeferredHandler:
 
 
 class SignalMask:
-    """Defers signal handlers while it is held. It has no effect off the main thread."""
+    """Defers Python signal handlers while the mask is held. It affects only the main thread."""
 
     __slots__ = ("_depth", "_known", "_pending", "_users", "_wrappers")
 
@@ -119,7 +119,10 @@ _MAIN_THREAD_MASK: Final = SignalMask()
 
 
 def check_headroom() -> None:
-    """Raise `RecursionError` if the stack is too deep to run a slice, so that it cannot fail halfway."""
+    """Raise `RecursionError` if the Python stack is too deep to run a fiber's time slice.
+
+    Checking in advance prevents the slice from failing halfway.
+    """
     try:
         sys._getframe(sys.getrecursionlimit() - HEADROOM_FRAMES)  # noqa: SLF001 - the one way to ask without recursing
     except ValueError:

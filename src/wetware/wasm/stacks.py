@@ -109,7 +109,7 @@ class StackUsage:
             self._main = stack
 
     def remove(self, stack: _Stack) -> None:
-        """Stop counting a stack. The next `charge` refunds it."""
+        """Stop counting a stack. The next call of `charge` releases the memory that was charged for it."""
         self._stacks.discard(stack)
 
     def charge(self, process: Caller) -> Limit | None:
@@ -128,7 +128,10 @@ class StackUsage:
         return None
 
     def trim_main(self) -> None:
-        """Free the main thread's unused pages. Call this only between two calls, when its stack is empty."""
+        """Free the unused pages of the main thread's stack.
+
+        Call this only between two calls into the guest, when that stack is empty.
+        """
         if self._main is not None and self._main in self._stacks:
             self._main.trim()
             if self._charged:

@@ -36,10 +36,10 @@ _TICK_NS: Final = int(TICK_SECONDS * 1e9)
 
 
 class Thresholds(NamedTuple):
-    """The limits on slices on the event loop's thread, in nanoseconds.
+    """The time limits, in nanoseconds, for running fibers on the event loop's thread.
 
     Attributes:
-        tiny: A slice so short that the two hops would be a large part of its cost.
+        tiny: A slice so short that the two thread switches would be a large part of its cost.
         short: The longest slice that counts towards running on the loop's thread.
         long: The shortest slice that is penalized.
         quantum: How long fibers and their callbacks may occupy the loop before other tasks get a turn.
@@ -56,7 +56,7 @@ class Thresholds(NamedTuple):
 
     @classmethod
     def of(cls, hop: int) -> Thresholds:
-        """Return the thresholds for a machine on which a hop takes `hop` nanoseconds."""
+        """Return the thresholds for a machine on which a thread switch takes `hop` nanoseconds."""
         return cls(
             tiny=10 * hop,
             short=min(133 * hop, _TICK_NS * 3 // 5),
@@ -68,7 +68,10 @@ class Thresholds(NamedTuple):
 
 
 def hop_of(samples: Iterable[int]) -> int:
-    """Return the clamped median of measured hops, in nanoseconds (invariants 1 and 3)."""
+    """Return the median of measured thread switch times in nanoseconds, clamped to a fixed range.
+
+    See invariants 1 and 3 in the module docstring.
+    """
     in_order = sorted(samples)
     return min(max(in_order[(len(in_order) - 1) // 2], MIN_HOP_NS), MAX_HOP_NS)
 

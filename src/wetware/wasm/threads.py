@@ -131,7 +131,9 @@ class Threads:
 
     # --- for host functions, in the loaded thread
     def spawn(self, identifier: int, table_elements: int, addresses: tuple[int, int, int]) -> bool:
-        """Start creating a thread, as the loaded thread's `child`. Return False if a limit refuses it.
+        """Start creating a thread, and store it as the current thread's `child`.
+
+        Return False if a limit refuses the new thread.
 
         Args:
             identifier: The argument of the thread's entry point.
@@ -163,7 +165,7 @@ class Threads:
         return True
 
     def park(self, address: int) -> None:
-        """Queue the loaded thread on an address, until `unpark` or `stop_parking`."""
+        """Make the current thread wait on an address, like a futex, until `unpark` or `stop_parking`."""
         self.current.parked_at = address
         self._parked.setdefault(address, {})[self.current] = None
 
@@ -185,11 +187,14 @@ class Threads:
             count -= 1
 
     def yield_turn(self) -> None:
-        """Let all threads that can run now go first, once the loaded thread's host call has returned."""
+        """Let all other runnable threads run first, once the current thread's host call has returned."""
         self._is_yielding = True
 
     def notify(self, identifier: int | None = None) -> None:
-        """End the current or next wait of a thread's event loop; by default, that of all other threads."""
+        """Wake a thread's event loop from its current or next wait.
+
+        If `identifier` is None, wake the event loops of all other threads.
+        """
         if identifier is None:
             threads = {self.main, *self._others} - {self.current}
         else:
@@ -200,9 +205,9 @@ class Threads:
                 self._make_ready(thread)
 
     def claim_memory(self) -> bool:
-        """Return whether the loaded thread's store may be given the shared memory.
+        """Return whether the current thread's store may be given the shared memory.
 
-        That is true only once, while its instance is being created.
+        This returns True only once per thread, while the thread's instance is being created.
         """
         thread = self.current
         allowed, thread.has_memory = thread.started is None and not thread.has_memory, True
@@ -285,7 +290,7 @@ class Threads:
         return SPENT
 
     def close(self) -> None:
-        """Delete all threads except the main thread, and load that."""
+        """Delete all threads except the main thread, and make the main thread current."""
         with self._yield_lock:  # the memory is about to be freed
             self._yield_addresses = None
         for thread in list(self._others):
@@ -317,7 +322,7 @@ class Threads:
         return self._ready[0] if self._ready else None
 
     def _load_next(self) -> bool:
-        """Load the next thread that can run. Return False if there is none."""
+        """Make the next runnable thread current. Return False if no thread can run."""
         thread = self._next_ready()
         if thread is None:
             return False
@@ -328,13 +333,13 @@ class Threads:
         return True
 
     def _make_ready(self, thread: Thread) -> None:
-        """Make a waiting thread retry its host call in its next turn."""
+        """Make a waiting thread retry its host call the next time it is scheduled."""
         if thread in self._waiting:
             del self._waiting[thread]
             self._ready.append(thread)
 
     def _attempt(self) -> bool:
-        """Attempt the loaded thread's host call. Return False if the thread must wait."""
+        """Attempt the current thread's host call. Return False if the thread must wait."""
         fiber, thread = self._fiber, self.current
         thread.deadline, thread.sleeping = None, False
         errno = fiber.attempt(fiber, *fiber.arguments)
@@ -378,7 +383,10 @@ class Threads:
         fiber.future = fiber.program.begin_thread_instance(fiber, *fiber.out_pointers())
 
     def _next_phase(self) -> None:
-        """Continue after the loaded thread's future has finished. Raises `EndOfProcess` if it trapped."""
+        """Start the current thread's next phase, because its future has finished.
+
+        Raises `EndOfProcess` if the thread trapped.
+        """
         fiber, thread = self._fiber, self.current
         failure = fiber.finish_future()
         self._is_running = False
@@ -398,7 +406,7 @@ class Threads:
             self._delete_loaded()
 
     def _delete_loaded(self) -> None:
-        """Delete the loaded thread, and load the main thread instead."""
+        """Delete the current thread, and make the main thread current instead."""
         fiber, thread = self._fiber, self.current
         if fiber.future:  # before the store, which the future borrows from
             capi.call_future_delete(fiber.future)

@@ -57,8 +57,8 @@ class WrittenPages:
     def _open(self) -> HeldFile:
         """Return this process's pagemap file.
 
-        It is reopened after a fork. The old descriptor describes the parent's pages, so pages dirtied here
-        would be missed, and leak to the next process.
+        The file is reopened after a fork, because the old descriptor describes the parent's pages. Pages
+        dirtied in the child would then be missed, and their content would leak to the next guest process.
         """
         if self._map is None or self._pid != os.getpid():
             self._map, self._pid = HeldFile("/proc/self/pagemap"), os.getpid()

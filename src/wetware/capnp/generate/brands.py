@@ -29,7 +29,7 @@ UNBOUND_KINDS = frozenset({"parameter", "method_parameter"})
 
 
 def bind_type(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
-    """Resolve a type's parameters using the brand of the enclosing node."""
+    """Substitute the type parameters in `t` with the bindings (brand) of the enclosing schema node."""
     match t.kind:
         case "parameter":
             for scope, bindings in around:
@@ -45,7 +45,10 @@ def bind_type(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
 
 
 def bind_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: Brand) -> Brand:
-    """Return the brand of a node referenced inside another, including inherited bindings."""
+    """Return the type parameter bindings (brand) of a schema node that another node refers to.
+
+    The result includes the bindings that are inherited from `around`.
+    """
     given = {
         scope: tuple(None if one is None else bind_type(nodes, one, around) for one in bindings)
         for scope, bindings in brand
@@ -58,7 +61,10 @@ def bind_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: Br
 
 
 def enclosing_scopes(nodes: Mapping[int, Node], node_id: int) -> set[int] | None:
-    """Return the ids of a node and its enclosing scopes; None for a method's struct, which has no scope."""
+    """Return the ids of a schema node and of its enclosing scopes.
+
+    Return None for the generic parameter or result struct of a method, which has no enclosing scope.
+    """
     out = set()
     node = nodes.get(node_id)
     while node is not None and not isinstance(node, FileNode):
@@ -82,7 +88,7 @@ def depth(t: Type) -> int:
 
 
 def brand_label(nodes: Mapping[int, Node], brand: Brand) -> str:
-    """Return the class name suffix that represents a brand, such as `_of_Text`."""
+    """Return the class name suffix for a set of type parameter bindings, such as `_of_Text`."""
     parts = [type_label(nodes, one) for _, bindings in brand for one in bindings]
     return "_of_" + "_".join(parts)
 

@@ -55,7 +55,7 @@ def compile_schemas(paths: Sequence[Path], imports: Sequence[Path] = ()) -> byte
         The compiler's `CodeGeneratorRequest`, to be decoded by `wetware.capnp.schema.decode`.
 
     Raises:
-        CompilerError: a file is missing or wrong; the compiler's lines are in the message.
+        CompilerError: a file is missing or invalid. The message includes the compiler's output.
     """
     for path in paths:
         if not path.is_file():

@@ -22,7 +22,7 @@ BUILTINS = frozenset({"int", "bool", "str", "float", "memoryview"})
 
 
 class InterfaceWriter:
-    """Writes one interface.
+    """Generates the Python source code for one interface.
 
     Args:
         plan: the module's names.
@@ -99,7 +99,7 @@ class InterfaceWriter:
         return self.plan.name(one.id, self.plan.resolve_brand(one.id, one.brand, self.brand))
 
     def qualify_builtins(self, text: str) -> str:
-        """Qualify the builtin type names in `text` that a method of this interface would shadow."""
+        """Qualify the names of builtin types in `text` if a method of this interface has the same name."""
         for _, _, name in self.methods:
             if name in BUILTINS:
                 text = re.sub(rf"(?<![\w.]){name}(?!\w)", f"_rt.builtins.{name}", text)
@@ -154,7 +154,7 @@ class InterfaceWriter:
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
     def alias_names(self) -> dict[str, tuple[str, dict[str, str]]]:
-        """Return the aliases of methods and parameters that a server class may use instead."""
+        """Return the alternative method and parameter names that a server class may use."""
         out = {}
         for _, method, name in self.methods:
             params = self.params(method)
@@ -171,7 +171,10 @@ class InterfaceWriter:
         return f"_rt.Returns[{name}, {name}_Fields]"
 
     def arguments(self, method: Method) -> list[tuple[str, str]]:
-        """Return a server method's parameters: the fields, or the whole struct if it is a union."""
+        """Return a server method's parameters.
+
+        These are the fields of the parameter struct, or the whole struct if it is a union.
+        """
         params = self.params(method)
         if params.node.tag_count:
             return [("params", params.name)]

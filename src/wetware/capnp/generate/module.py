@@ -108,7 +108,7 @@ def write_node(plan: NamingPlan, node: Node, brand: Brand, units: dict[str, Gene
 
 
 def sort_bases_first(units: Mapping[str, GeneratedNode]) -> list[GeneratedNode]:
-    """Return the units in their original order, but with base classes before subclasses."""
+    """Return the generated nodes in their original order, but with base classes before subclasses."""
     out: dict[str, GeneratedNode] = {}
 
     def add(name: str) -> None:

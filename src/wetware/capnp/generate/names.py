@@ -51,7 +51,7 @@ def method_name(name: str) -> str:
 
 
 def legacy_alias(name: str) -> str:
-    """Return the alias of a member that version 1 named with an underscore, or "" if it has none."""
+    """Return the name with an underscore that version 1 gave this member, or "" if there was none."""
     return name + "_" if name in LEGACY_RESERVED_NAMES else ""
 
 

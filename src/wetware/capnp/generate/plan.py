@@ -214,7 +214,7 @@ class NamingPlan:
         return 0 if node is None else node.id
 
     def resolve_brand(self, node_id: int, brand: Brand, around: Brand) -> Brand:
-        """Return the brand of a node that is referenced inside another node."""
+        """Return the type parameter bindings (brand) of a schema node that another node refers to."""
         return bind_brand(self.nodes, node_id, brand, around) if self.nodes[node_id].is_generic else ()
 
     def local_name(self, node_id: int) -> str:
@@ -227,7 +227,7 @@ class NamingPlan:
         return made.flat[node_id]
 
     def defining_plan(self, node_id: int) -> NamingPlan | None:
-        """Return the plan of the other file that defines a node."""
+        """Return the naming plan of the imported schema file that defines a node."""
         home = self.defining_file_id(node_id)
         if home and home != self.file.id:
             return self.plan_for_file(home)
@@ -274,7 +274,10 @@ class NamingPlan:
         return self.others[file_id]
 
     def alias_lines(self, aliases: list[Alias], owner: str, derived: str) -> list[str]:
-        """Return the class body lines that define aliases for nested classes and for `derived`."""
+        """Return the lines of a class body that define aliases for its nested classes.
+
+        The lines also define `derived` as an alias for the class `{owner}_{derived}`, if that name is free.
+        """
         typed = [f'{one.name}: _rt.TypeAlias = "{one.target}"' for one in aliases if one.typed]
         if self.names.is_free(derived):
             typed.append(f'{derived}: _rt.TypeAlias = "{owner}_{derived}"')
@@ -307,7 +310,7 @@ class NamingPlan:
         return f"_rt.{name}List{bracket}{arguments}"
 
     def type_of(self, t: Type) -> str:
-        """Return the name under which the module `generated` defines a non-list type."""
+        """Return the annotation for a non-list type, using the names that `generated.py` defines."""
         match t.kind:
             case "enum":
                 return f"Enum[{self.name(t.type_id)}]"

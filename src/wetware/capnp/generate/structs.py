@@ -44,7 +44,7 @@ class Member:
 
 
 class StructWriter:
-    """Writes one struct or group.
+    """Generates the Python source code for one struct or group.
 
     Args:
         plan: the module's names.
@@ -187,7 +187,11 @@ class StructWriter:
         return [f"{head} {body[0]}"] if len(body) == 1 else [head, *indent(body)]
 
     def pipeline(self) -> list[str]:
-        """Return the promise classes of the struct: one for nested use, and one for results."""
+        """Return the source lines of the struct's promise classes.
+
+        One class represents the struct inside pending results. The other represents a pending call that
+        returns the struct.
+        """
         if self.plan.is_params(self.node):
             return []
         out: list[str] = []

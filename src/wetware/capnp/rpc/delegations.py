@@ -35,7 +35,10 @@ class Delegations:
         self._givers: dict[Membrane, frozenset[bytes]] = {}
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:
-        """Return a proxy for `cap` that ends when `giver` is revoked; None if a limit has been reached."""
+        """Return a proxy for `cap` that stops working when `giver` is revoked.
+
+        Return None if a limit has been reached.
+        """
         own = total = 0
         for known, membrane in list(self._membranes.items()):
             size = membrane.size
@@ -55,12 +58,12 @@ class Delegations:
         return self._membranes[givers].cross(cap, inward=True)
 
     def __contains__(self, cap: Cap) -> bool:
-        """Return whether `cap` was handed off, or obtained through a capability that was."""
+        """Return whether `cap` was handed off, or was obtained through a handed-off capability."""
         wrapped = wrapped_by(cap)
         return wrapped is not None and wrapped[0] in self._givers
 
     def revoke(self, giver: bytes, reason: str) -> None:
-        """Break everything that `giver` has handed off, and fail the calls in flight."""
+        """Revoke all capabilities that `giver` has handed off, and fail their calls in flight."""
         for membrane in [self._remove(givers) for givers in list(self._membranes) if giver in givers]:
             membrane.revoke(reason)
 

@@ -113,10 +113,10 @@ def call_error(kind: int, reason: str) -> CallError:
 
 
 def encode_for_peer(error: BaseException) -> tuple[int, str]:
-    """Return the kind number and the text to send to a peer for `error`.
+    """Return the exception kind's number and the message to send to a peer for `error`.
 
-    The text never has a traceback, and names only the type of a foreign exception
-    (`tests/capnp/test_rpc_calls.py`).
+    The message never includes a traceback. For an exception that is not one of wetware's, it names only the
+    type (`tests/capnp/test_rpc_calls.py`).
     """
     if isinstance(error, CallError):
         return KINDS.index(error.kind), _clean(error.reason)
@@ -133,6 +133,9 @@ def encode_for_peer(error: BaseException) -> tuple[int, str]:
 
 
 def _clean(text: str) -> str:
-    """Return one bounded line without lone surrogates or NUL, which every peer can decode."""
+    """Return `text` as one line of limited length that every peer can decode.
+
+    The result contains no lone surrogates and no NUL characters.
+    """
     text = text[:MAX_REASON].replace("\0", "?")
     return text.encode("utf-8", "backslashreplace").decode()

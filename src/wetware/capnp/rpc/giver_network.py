@@ -20,7 +20,9 @@ __all__ = ["GiverNetwork"]
 
 
 class GiverNetwork:
-    """A `Network` on the running event loop that refuses every role but the giver's.
+    """A `Network` for a program that can hand off capabilities, but is never their host or recipient.
+
+    It uses the running event loop.
 
     Args:
         identity: the id under which peers know this program.

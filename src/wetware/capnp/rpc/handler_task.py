@@ -31,7 +31,7 @@ _EMPTY: Final = MessageBuilder()
 
 
 class HandlerTask:
-    """A spare task, in which the next handler is started.
+    """An asyncio task that is created in advance, and runs the handler of the next call.
 
     Args:
         loop: the event loop.
@@ -67,7 +67,7 @@ class HandlerTask:
         self.task._log_destroy_pending = False  # type: ignore[attr-defined]  # noqa: SLF001 - as asyncio does
 
     def _ended(self, _task: asyncio.Task[None]) -> None:
-        """End the handler of a task that was cancelled before its first step."""
+        """Cancel the handler if its task was cancelled before it started running."""
         if self.started or self.handler is None or self.call is None:
             return
         try:
@@ -106,14 +106,14 @@ class HandlerTask:
             error = None  # as in `_resume`
 
     def _failed(self, call: LocalCall, failure: BaseException) -> None:
-        """Fail the call. A streaming call also fails later calls, unless it was cancelled."""
+        """Fail the call. If it is a streaming call that was not cancelled, later calls fail too."""
         cancelled = call.done
         settle_with_error(call, failure, self._failures)
         if self.streaming is not None:
             self.streaming.end(None if cancelled else call.failure)
 
     def adopt(self, handler: Coroutine[Any, Any, Any], first: Any, call: LocalCall) -> None:
-        """Continue a suspended handler in this carrier's task."""
+        """Continue running a suspended handler in this task."""
         self.handler = handler
         self.first = first
         self.call = call

@@ -61,7 +61,7 @@ MAX_NESTING: Final = 100
 
 
 class Crossing:
-    """A call at the membrane.
+    """A call that is passing through a membrane (a policy-enforcing proxy).
 
     Attributes:
         interface_id: the method's interface.
@@ -111,7 +111,10 @@ def methods(kind: type[Client], *names: str) -> set[tuple[int, int]]:
 
 
 class _AllowList:
-    """An allow list of methods. A membrane without an observer applies it without creating a `Crossing`."""
+    """An allow list of methods.
+
+    If the membrane has no observer, it checks the list directly, without creating a `Crossing` for each call.
+    """
 
     __slots__ = ("allowed",)
 
@@ -128,7 +131,11 @@ def _not_permitted() -> FailedError:
 
 
 def only(methods: set[tuple[int, int]]) -> Check:
-    """Return a check that allows these (interface id, method id) pairs inward, and every call outward."""
+    """Return a check that allows only the given methods to be called on wrapped objects.
+
+    `methods` holds (interface id, method id) pairs. All calls from wrapped objects to the outside are
+    allowed.
+    """
     return _AllowList(methods)
 
 
@@ -202,7 +209,10 @@ class Membrane:
         return self.cross(end, inward=True)
 
     def cross(self, cap: Cap, *, inward: bool) -> Cap:
-        """Return `cap` as the other side sees it. `inward` is the direction of calls on the result."""
+        """Wrap or unwrap `cap` for use on the other side of the membrane.
+
+        `inward` is true if calls on the returned capability go into the membrane.
+        """
         if isinstance(cap, _Wrapper) and cap.membrane is self:
             # already wrapped, or returning to its own side
             return cap if cap.inward == inward else cap.inner.resolved()
@@ -279,7 +289,11 @@ class Membrane:
         return answer
 
     def _apply_check(self, crossing: Crossing) -> Answer | Awaitable[Content | None] | None:
-        """Run the check. Return None to allow the call, or else an answer or an awaitable decision."""
+        """Run the membrane's check on a call.
+
+        Return None if the call is allowed. Otherwise return the call's answer, or an awaitable for a decision
+        that is still pending.
+        """
         if self._check is not None:
             try:
                 results = self._check(crossing)
@@ -313,7 +327,10 @@ class Membrane:
 
 
 def deciding(capabilities: Iterable[object]) -> list[Stopwatch]:
-    """Return the `deciding` stopwatches of the `patient` membranes around these capabilities."""
+    """Return the stopwatches that measure how long calls to these capabilities wait for checks.
+
+    There is one stopwatch for each membrane around the capabilities that was created with `patient`.
+    """
     watches: dict[int, Stopwatch] = {}
     for capability in capabilities:
         hook = hook_of(capability) if isinstance(capability, Client) else None
@@ -326,7 +343,7 @@ def deciding(capabilities: Iterable[object]) -> list[Stopwatch]:
 
 
 def wrapped_by(cap: Cap) -> tuple[Membrane, Cap] | None:
-    """Return the outermost membrane that protects `cap`, and the capability inside; None if there is none."""
+    """Return the outermost membrane around `cap` and the capability inside it, or None if not wrapped."""
     return (cap.membrane, cap.inner) if isinstance(cap, _Wrapper) and cap.inward else None
 
 
@@ -338,7 +355,7 @@ def unwrap_membranes(cap: Cap) -> Cap:
 
 
 def check_failure_error(error: Exception) -> WetwareError:
-    """Return the caller's error for an exception from a check. An unexpected exception is logged."""
+    """Convert an exception that a check raised to the error for the caller. Log it if it is unexpected."""
     if isinstance(error, WetwareError):
         return error
     _runner.Runner.current().failures.record("a membrane's check", error)

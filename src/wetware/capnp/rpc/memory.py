@@ -141,7 +141,7 @@ class Pipe(Link):
         return self._shut
 
     def resume_sending(self) -> None:
-        """Resume sending: `put` accepts bytes again."""
+        """Resume sending, because the `put` callback accepts bytes again."""
         self._full = False
         self.peer.encoder.probe = None
         if self._held:
@@ -150,7 +150,7 @@ class Pipe(Link):
         self.drained()
 
     def send(self, pieces: list[Any]) -> None:
-        """Pass the bytes on, or queue them."""
+        """Pass the bytes to the `put` callback, or queue them if the callback cannot accept more."""
         if self._shut:
             return
         content = pieces[0] if len(pieces) == 1 else b"".join(pieces)

@@ -48,7 +48,7 @@ _leave: Final = asyncio.tasks._leave_task  # noqa: SLF001 - documented for exten
 
 
 class Runner:
-    """The host of the objects that live on one event loop.
+    """Runs the call handlers of all local objects on one event loop.
 
     Attributes:
         agenda: the callback queue of the loop's capabilities.
@@ -103,7 +103,7 @@ class Runner:
         return self._ident == threading.get_ident() and self.loop.is_running()
 
     def _wake(self) -> None:
-        """Schedule a run of the queue. Called by destructors too, in any thread."""
+        """Schedule a run of the callback queue. Destructors may also call this, from any thread."""
         if self._scheduled:
             return
         self._scheduled = True
@@ -197,7 +197,7 @@ def _unknown_method_error(server: Any, call: LocalCall) -> UnimplementedError:
 
 
 def hook_for(server: hooks.ServerBase) -> LocalCap:
-    """Return the capability of a local object; the same one for as long as it is referenced."""
+    """Return the capability for a local object. The same capability is reused while it is referenced."""
     runner = _cached_runner[0]
     if runner is None or not runner.is_on_current_loop:
         runner = Runner.current()
@@ -218,7 +218,7 @@ def server_of(hook: hooks.Hook | None) -> Any:
 
 
 def _write_before_waiting(_answer: hooks.Answer) -> None:
-    """Flush a call before its task suspends, unless other writes could be batched with it."""
+    """Write a call before its task suspends, unless the call could be batched with other writes."""
     runner = _cached_runner[0]
     if runner is not None and runner._ident == threading.get_ident():  # noqa: SLF001 - of this file
         runner.turns.flush_if_idle()

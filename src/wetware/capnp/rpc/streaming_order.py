@@ -23,7 +23,7 @@ __all__ = ["StreamingOrder", "is_serial", "streaming_order_of"]
 
 
 def is_serial(call: LocalCall) -> bool:
-    """Return whether an unsettled call is a streaming one that blocks other calls of its object."""
+    """Return whether a pending call is a streaming call that blocks other calls to the same object."""
     if call.cap is None:
         return False
     server = call.cap.server
@@ -42,7 +42,7 @@ def streaming_order_of(cap: LocalCap) -> StreamingOrder:
 
 
 class StreamingOrder:
-    """The calls of one object that wait for a streaming call.
+    """Queues the calls to one object while a streaming call to that object is in progress.
 
     Attributes:
         error: the error of a failed streaming call.
@@ -57,7 +57,7 @@ class StreamingOrder:
         self.error: BaseException | None = None
 
     def begin(self) -> None:
-        """Block other calls: a streaming call has suspended."""
+        """Start queuing other calls, because the handler of a streaming call has suspended."""
         self._busy = True
 
     def admits(self, call: LocalCall) -> bool:

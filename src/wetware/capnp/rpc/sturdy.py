@@ -146,7 +146,9 @@ class SturdyRefs:
         self.revoked: set[bytes] = set()
 
     def save(self, name: bytes, *, expires: float | None = None) -> SturdyRef:
-        """Return a token for the object that `restore` finds by `name`. It stays valid as long as the key.
+        """Return a token for the object that the `restore` callback finds under `name`.
+
+        Unless it expires or is revoked, the token stays valid for as long as the sealing key is kept.
 
         Args:
             name: the object's local identifier, which the token does not reveal.
@@ -157,7 +159,7 @@ class SturdyRefs:
     def save_live(
         self, capability: Client | hooks.ServerBase | hooks.Hook, *, expires: float | None = None
     ) -> SturdyRef:
-        """Return a token for this capability, which is held until the token is revoked.
+        """Return a token for a live capability. The capability is retained until the token is revoked.
 
         Raises:
             LimitError: too many capabilities are saved.
@@ -196,7 +198,7 @@ class SturdyRefs:
         return hook
 
     def revoke(self, ref: SturdyRef) -> None:
-        """Reject this token from now on, and release its capability if it was saved live."""
+        """Reject this token from now on. If the token came from `save_live`, release its capability."""
         kind, name, _ = self._open(ref)
         if kind == _KIND_LIVE:
             self._live.pop(name, None)

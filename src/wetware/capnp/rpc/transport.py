@@ -86,7 +86,7 @@ class Options:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Link:
-    """The base class of transports: drives the protocol core from the event loop.
+    """The base class of transports, which drives the protocol state machine from the event loop.
 
     Args:
         runner: the loop's runner.
@@ -160,7 +160,7 @@ class Link:
         return not held or held <= (self.options.limits.send_bytes if self.blocked else _MAX_QUEUED_BYTES)
 
     def drained(self) -> None:
-        """Continue with queued messages: the transport has written its buffer."""
+        """Resume handling queued messages, because the transport has flushed its write buffer."""
         if self.peer.held and not self._work_scheduled and not self.blocked:
             self._work_scheduled = True
             self.runner.loop.call_soon(self._process_queued)
@@ -351,7 +351,10 @@ class StreamLink(Link):
     # --- coalescing of small answers
 
     def _start_coalescing(self) -> None:
-        """Have the kernel coalesce answers, if this is the second tiny read without a write in between."""
+        """Ask the kernel to collect small incoming messages into larger reads (`SO_RCVLOWAT`).
+
+        This takes effect only on the second tiny read in a row without a write in between.
+        """
         before, self._written_before = self._written_before, self._written
         if before == self._written:
             try:
@@ -362,7 +365,7 @@ class StreamLink(Link):
                 self._coalescing = self.runner.loop.call_later(_COALESCE_SECONDS, self._stop_coalescing)
 
     def _stop_coalescing(self) -> None:
-        """Stop coalescing, so that the kernel reports pending and future bytes immediately."""
+        """Reset `SO_RCVLOWAT`, so that the kernel reports incoming bytes immediately again."""
         if self._coalescing is not None:
             self._coalescing.cancel()
             self._coalescing = None
@@ -417,7 +420,7 @@ class StreamLink(Link):
             self._watch = self.runner.loop.call_later(tick, self._check_peer, tick)
 
     def _check_peer(self, tick: float) -> None:
-        """Check whether the peer is still responsive. Counts ticks instead of reading a clock."""
+        """Check whether the peer is still responsive. Time is measured in timer ticks, not with a clock."""
         transport, options, peer = self._transport, self.options, self.peer
         if transport is None:
             return
@@ -460,7 +463,10 @@ class StreamLink(Link):
             self._transport.abort()
 
     async def close(self) -> None:
-        """Close gracefully: send the finished answers first, if the peer reads them in time."""
+        """Close the connection gracefully.
+
+        Completed answers are sent first, if the peer reads them in time.
+        """
         transport = self._transport
         if transport is None or self._closing:
             await asyncio.shield(self.closed)

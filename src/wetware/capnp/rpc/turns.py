@@ -62,18 +62,18 @@ class WriteBatcher:
         self.last = False
 
     def begin_read(self) -> None:
-        """Record whether this read is the iteration's last callback."""
+        """Record whether the current read is the last callback of this event loop iteration."""
         self.last = not (self.reading or self._callbacks.ready)
 
     def call_soon(self, what: Callable[[], object]) -> None:
-        """Schedule a callback before the loop waits (rule 1)."""
+        """Schedule a callback to run before the event loop next blocks (rule 1 in the module docstring)."""
         if self.reading:
             self._callbacks.pending.append(what)
         else:
             self._loop.call_soon(what)
 
     def run_callbacks(self) -> None:
-        """Run the scheduled callbacks after the messages of one read, and the tasks that they woke."""
+        """Run the callbacks that were scheduled while handling one read, and the tasks that they wake."""
         callbacks = self._callbacks
         pending, ready = callbacks.pending, callbacks.ready
         last, self.last = self.last, False
@@ -97,7 +97,7 @@ class WriteBatcher:
             callbacks.hand_back()
 
     def write_soon(self, connection: _Flushable) -> None:
-        """Schedule a write of a connection; called once before each flush."""
+        """Schedule a write of a connection's pending output. A connection calls this once per flush."""
         self._pending_writers.append(connection)
         if not self._flush_due:
             self._flush_due = True

@@ -179,7 +179,7 @@ class Listener:
 
 
 class Vat:
-    """A set of connections with a common bootstrap capability.
+    """An RPC endpoint: a set of connections that share one bootstrap capability.
 
     Args:
         offer: the bootstrap capability for peers.
@@ -205,7 +205,7 @@ class Vat:
         return connection
 
     def _pending_connection(self, runner: Runner, *, incoming: bool) -> Connection:
-        """Create a connection whose link becomes the protocol of a transport that is not open yet."""
+        """Create a connection whose transport is not open yet. Its link will be the transport's protocol."""
 
         def made(link: StreamLink) -> None:
             if incoming and (self._closed or len(self.connections) >= self.max_connections):
@@ -295,7 +295,7 @@ class Vat:
     def over(
         self, make: Callable[[Runner, Callable[[], Cap | None], Options], Link], *, offer: Offer = None
     ) -> Connection:
-        """Create a connection over a custom link. `offer` replaces the vat's own."""
+        """Create a connection over a custom link. `offer` overrides the vat's bootstrap capability."""
         runner = Runner.current()
         chosen = self.offer if offer is None else offer
         return self._add(Connection(self, chosen, lambda offered: make(runner, offered, self.options)))
@@ -307,7 +307,10 @@ class Vat:
         *,
         offer: Offer = None,
     ) -> tuple[Connection, Pipe]:
-        """Create a connection whose bytes the caller moves; see `Pipe`. `offer` replaces the vat's own."""
+        """Create a connection whose bytes the caller transfers itself (see `Pipe`).
+
+        `offer` overrides the vat's bootstrap capability.
+        """
         connection = self.over(
             lambda runner, offered, options: Pipe(runner, offered, options, put, changed), offer=offer
         )

@@ -239,7 +239,8 @@ class AnnotationNode(Node):
 class RequestedFile:
     """A file that the compiler was asked to compile.
 
-    It has its node's id, its path as given, and its imports as (id, path as written).
+    The fields are the id of the file's node, the path that the compiler was given, and the file's imports.
+    Each import is a pair of an id and the path as written in the schema.
     """
 
     id: int

@@ -101,7 +101,7 @@ class AnyPointerBuilder(AnyPointerReader):
 
 
 def _copy(m: Arena, s: bytearray, p: int, value: AnyPointerReader | ListReader[Any]) -> None:
-    """Copy a list or a pointer's target, and store it in the null pointer at byte `p` of segment `s`."""
+    """Copy a list or a pointer's target, and point the null pointer at byte `p` of segment `s` to it."""
     if isinstance(value, AnyPointerReader):
         copy_pointer(m, s, p, value._m, value._s, value._p, value._d)
     else:

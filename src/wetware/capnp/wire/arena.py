@@ -100,8 +100,8 @@ class Arena:
     def as_reader(self, limits: Limits = DEFAULT_LIMITS) -> MessageReader:
         """Return a reader for the current content of this message.
 
-        A small message is copied. A large one is not: the builder cannot grow while the reader is in use
-        (`BufferError`).
+        A small message is copied. A large message is read in place, so growing the builder raises
+        `BufferError` while the reader is in use.
         """
         segment = self.segment
         caps = self.caps and self.caps.copy()

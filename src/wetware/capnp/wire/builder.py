@@ -71,7 +71,10 @@ _ROOT_TEMPLATES: dict[type[StructBuilder], tuple[bytes, int, int]] = {}
 
 
 def root_template(kind: type[StructBuilder]) -> tuple[bytes, int, int]:
-    """Return a message image with a zeroed root struct, and the start and end of its pointer section."""
+    """Return the bytes of a new message whose root is a zeroed struct of type `kind`.
+
+    Also return the start and end offsets of that struct's pointer section.
+    """
     dw, pw = kind._size
     start = bytearray(16 + ((dw + pw) << 3))
     pack_pointer(start, 8, 0 if dw or pw else -4, dw | pw << 16)

@@ -48,14 +48,14 @@ def canonical(value: StructReader) -> bytes:
 
 
 def truncated_sizes(value: StructReader) -> tuple[int, int]:
-    """Return the bytes of data (whole words) and of pointers that a struct needs after truncation."""
+    """Return the sizes in bytes of a struct's data and pointer sections, without trailing zero words."""
     data = bytes(value._s[value._o : value._p]).rstrip(b"\0")
     pointers = bytes(value._s[value._p : value._e]).rstrip(b"\0")
     return (len(data) + 7) & ~7, (len(pointers) + 7) & ~7
 
 
 def put_struct(out: Arena, p: int, value: StructReader) -> None:
-    """Write a struct and store it in the pointer at byte `p`."""
+    """Write a struct, and set the pointer at byte `p` to point to it."""
     dw, pw = truncated_sizes(value)
     s, o = allocate_and_point(out, out.segment, p, dw + pw, 0, dw >> 3 | pw >> 3 << 16)
     fill(out, s, o, dw, pw, value)
@@ -70,7 +70,7 @@ def fill(out: Arena, s: bytearray, o: int, dw: int, pw: int, value: StructReader
 
 
 def put_pointer(out: Arena, p: int, m: MessageReader | Arena, s: Segment, at: int, depth: int) -> None:
-    """Write a pointer's target and store it in the null pointer at byte `p`."""
+    """Copy a pointer's target to `out`, and set the null pointer at byte `p` to point to the copy."""
     lo, hi = unpack_pointer(s, at)
     if lo == 0 and hi == 0:
         return
@@ -88,7 +88,7 @@ def put_pointer(out: Arena, p: int, m: MessageReader | Arena, s: Segment, at: in
 
 
 def put_list(out: Arena, p: int, m: MessageReader | Arena, found: ListLocation, depth: int) -> None:
-    """Write a list and store it in the null pointer at byte `p`."""
+    """Write a list, and set the null pointer at byte `p` to point to it."""
     source, start, n, step, dw, pw, code = found
     if code != COMPOSITE:
         size = (n + 7) >> 3 if code == 1 else n * step

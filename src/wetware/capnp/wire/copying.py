@@ -38,7 +38,7 @@ R = TypeVar("R", bound=StructReader)
 
 
 def copy_struct(m: Arena, s: bytearray, p: int, value: StructReader) -> None:
-    """Copy a struct and store it in the null pointer at byte `p` of segment `s`."""
+    """Copy a struct, and set the null pointer at byte `p` of segment `s` to point to the copy."""
     source = value._m
     if value._o == 16 and isinstance(source, Arena) and source is not m:
         whole = source.segment
@@ -85,7 +85,10 @@ def copy_into(target: StructBuilder, value: object) -> None:
 
 
 def copy_if_aliased(m: Arena, value: Any) -> Any:
-    """Return `value`, copying any parts that are in message `m` and could be overwritten."""
+    """Return `value`, with copies of any parts that are stored in message `m`.
+
+    Writing to `m` could otherwise overwrite those parts.
+    """
     if isinstance(value, dict):
         return {key: copy_if_aliased(m, inner) for key, inner in value.items()}
     if isinstance(value, ListReader):
@@ -183,7 +186,7 @@ def copy_list(
 
 
 def move_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: int) -> B:
-    """Move the struct at pointer `p`, which is smaller than its schema requires, to a full-size block."""
+    """Move the struct at pointer `p` to a larger block, because it is smaller than its schema requires."""
     want_dw, want_pw = kind._size
     dw = max(want_dw, (found._p - found._o) >> 3)
     pw = max(want_pw, (found._e - found._p) >> 3)

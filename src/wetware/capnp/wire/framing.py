@@ -55,7 +55,7 @@ def frame(message: Arena | MessageReader | StructReader) -> bytearray:
 
 
 def is_root(struct: StructReader) -> bool:
-    """Return whether a struct, or the struct that contains this group, is the root of its message."""
+    """Return whether a struct is the root of its message. For a group, check the enclosing struct."""
     message = struct._m
     first = message.segments[0]
     if len(first) < message.base + WORD:

@@ -33,8 +33,9 @@ def list_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> ListLoc
     """Follow the list pointer at byte `p` of segment `s`.
 
     Returns:
-        Segment, start, element count, step, data bytes and pointer bytes of an element, and the size code;
-        the step is in bits for a bit list, else in bytes. None if the pointer is null.
+        The list's segment, start offset, element count and step, the data bytes and pointer bytes per
+        element, and the element size code. The step is in bits for a bit list, and otherwise in bytes. The
+        result is None if the pointer is null.
     """
     start, at = p, s
     lo, hi = unpack_pointer(s, p)

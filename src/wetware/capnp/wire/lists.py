@@ -147,7 +147,8 @@ class ScalarList(ListReader[T]):
     def view(self) -> memoryview:
         """Return the elements as a typed view.
 
-        Copies only on a big-endian machine or for an upgraded list.
+        The elements are copied only on a big-endian machine, or if the list was upgraded to a wider element
+        type.
         """
         kind = self._t
         if self._step == kind.size and sys.byteorder == "little":

@@ -144,7 +144,7 @@ ENCODINGS = (
 
 
 def check_count(count: int) -> None:
-    """Refuse a length that a list pointer cannot express."""
+    """Raise an error if `count` is not a length that a list pointer can represent."""
     if not 0 <= count <= MAX_COUNT:
         raise EncodeError(f"invalid list length {count}: must be between 0 and {MAX_COUNT}")
 
@@ -180,7 +180,7 @@ class BoolListType(ListType[bool]):
     list_builder = build.BoolListBuilder
 
     def fits(self, found: ListLocation) -> bool:
-        """Accept only bit lists: the format has no upgrade from or to them."""
+        """Accept only bit lists, because Cap'n Proto cannot convert between bit lists and other lists."""
         return found[6] == 1
 
 

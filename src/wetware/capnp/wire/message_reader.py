@@ -42,7 +42,7 @@ KINDS: tuple[Kind, ...] = ("struct", "list", "null", "capability")
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class MessageReader:
-    """A received message: read-only segments.
+    """A reader for a received message, whose segments are read-only.
 
     Args:
         segments: the message's segments, each a whole number of words.
@@ -104,7 +104,7 @@ class MessageReader:
         return capability_index(self, path)
 
     def charge_traversal(self, segment: Segment, pointer: int, words: int) -> None:
-        """Charge `words` to the traversal limit for a large object (invariant 3 in `message`)."""
+        """Count the `words` of a large object against the traversal limit (invariant 3 in `message.py`)."""
         seen = self._seen
         if seen is None:
             seen = self._seen = set()

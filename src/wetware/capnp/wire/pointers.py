@@ -51,8 +51,8 @@ def follow(m: MessageReader | Arena, s: Segment, p: int) -> tuple[Segment, int, 
     """Resolve the pointer at byte `p` of segment `s` through far pointers.
 
     Returns:
-        The content's segment, the two halves of the final pointer (its offset is not to be used any more),
-        and the byte offset of the content, which is not checked yet.
+        The content's segment, the low and high halves of the final pointer, and the content's byte offset.
+        That offset is not bounds-checked yet. Ignore the offset inside the returned pointer.
     """
     lo, hi = unpack_pointer(s, p)
     if lo & 3 != 2:
@@ -241,7 +241,10 @@ def allocate_and_point(
 
 
 def write_pointer(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int, high: int) -> None:
-    """Point the pointer at byte `p` of `s` to the object at byte `o` of `t`: near, far or double-far."""
+    """Set the pointer at byte `p` of segment `s` to the object at byte `o` of segment `t`.
+
+    A near, far or double-far pointer is written, as needed.
+    """
     if t is s:
         if high == 0 and low == 0:
             pack_pointer(s, p, -4, 0)
@@ -294,7 +297,7 @@ def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryvi
 
 
 def put_cap(m: Arena, s: bytearray, p: int, cap: object) -> None:
-    """Enter `cap` into the capability table and point to it; None makes the pointer null."""
+    """Add `cap` to the capability table, and set the pointer to it. If `cap` is None, write null."""
     if s[p : p + 8] != b"\0\0\0\0\0\0\0\0":
         clear(m, s, p)
     if cap is not None:

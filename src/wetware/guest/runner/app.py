@@ -70,7 +70,7 @@ def _collect(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, byt
 
 
 class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader):
-    """Imports the modules that were compiled into the snapshot."""
+    """Imports the modules whose compiled code is part of the interpreter's memory snapshot."""
 
     def __init__(self) -> None:
         # `os` is frozen, so its `__file__` does not locate the library.
@@ -371,11 +371,17 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
         return _outcome(partial(_run_main, loader, program, serve))
 
     def go_on(self) -> tuple[int, bool] | None:
-        """Handle the next request on standard input in an idle interpreter. Returns the same as `run`."""
+        """Handle an idle interpreter's next request from standard input.
+
+        The result is the same as for `run`.
+        """
         return _outcome(wetware.guest.snippets.go_on)
 
     def run_thread(self, _thread: int) -> None:
-        """Fail. The builder requires this method, but the export is linked to the module of threads."""
+        """Raise `RuntimeError`. This is a placeholder that the component builder requires.
+
+        In an interpreter with threads, the export is linked to the pthreads module instead.
+        """
         raise RuntimeError("this interpreter was built without threads")
 
 
@@ -417,7 +423,10 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
 
 
 def _warm_up() -> None:
-    """Run empty programs, so that the startup code is specialised in the snapshot (`snippets.prepare`)."""
+    """Run empty programs, so that CPython specialises the startup bytecode before the snapshot.
+
+    See `snippets.prepare`.
+    """
     for _ in range(4):
         loader = _ProgramImporter({"__main__.py": b"nothing = None\n"}, "__main__.py", "rehearsal.py")
         loader.find_spec("nothing")
@@ -465,7 +474,10 @@ def _freeze_heap() -> None:
 
 
 class _BuildEndHook(list[str]):
-    """A `sys.argv` that calls `_finish_building` when it is cleared, which is the builder's last step."""
+    """A replacement for `sys.argv` that calls `_finish_building` when it is cleared.
+
+    Clearing `sys.argv` is the last thing that the component builder does.
+    """
 
     def __delitem__(self, index: typing.SupportsIndex | slice) -> None:
         super().__delitem__(index)

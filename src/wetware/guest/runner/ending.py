@@ -26,8 +26,8 @@ _HANDLERS: Final = len(logging._handlerList)  # type: ignore[attr-defined]  # no
 def end_program() -> None:
     """Wait for the program's threads, run its `atexit` functions, and destroy its modules' objects.
 
-    `__main__` goes first. The caller must hold no references to the objects. Objects in the interpreter's
-    snapshot are not destroyed.
+    The objects of `__main__` are destroyed first. The caller must hold no references to any of the objects.
+    Objects in the interpreter's snapshot are not destroyed.
     """
     threads.join_all()
     atexit._run_exitfuncs()  # noqa: SLF001 - the interpreter itself does not end here

@@ -23,8 +23,8 @@ _fillers: Final[list[object]] = []
 def fill_holes() -> None:
     """Permanently fill the free blocks between objects, so that new objects are allocated contiguously.
 
-    The free space then starts at a multiple of `_ALIGNMENT_BYTES`. So most changes to the snapshot leave the
-    component's declared memory, and thus its native code, unchanged.
+    The free space then starts at a multiple of `_ALIGNMENT_BYTES`. Because of this rounding, most changes to
+    the snapshot do not change the component's declared memory size, and so do not change its native code.
     """
     for _ in range(2):  # the growing list of fillers leaves holes too
         end = id(bytes(_SPARE_BYTES))  # too large for any hole, so it marks the end of the heap

@@ -308,7 +308,10 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _with_extra(module: str, package: str, files: Collection[str]) -> str:
-    """Say how to get a package, and name the extra that provides it or its native dependency."""
+    """Return advice on getting a package, naming the wetware extra that provides it if there is one.
+
+    The extra may instead provide a native dependency of the package.
+    """
     needed = _NEEDS_NATIVE.get(package, package)
     advice = _missing_package(module, package, files)
     if needed not in EXTRAS:
@@ -422,7 +425,10 @@ def _input(error: BaseException, files: Collection[str]) -> str | None:
 
 # --- files ---
 def _database(error: BaseException, files: Collection[str]) -> str | None:
-    """Explain an SQLite error (also from `dbm` and `shelve`), which does not name the file."""
+    """Return a hint for an SQLite error, whose own message does not name the database file.
+
+    Such errors also come from `dbm` and `shelve`.
+    """
     return _for_audience(_NOT_WRITABLE_HINTS, files) if _NO_DATABASE.search(str(error)) else None
 
 

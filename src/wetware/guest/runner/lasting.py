@@ -31,7 +31,7 @@ _encoded_lists: Final[list[bytes]] = []
 
 
 def note() -> None:
-    """List all current objects, and keep them alive."""
+    """Record all current objects and keep them alive, so that the host can make them immortal."""
     found = {id(each): each for each in gc.get_objects() if type(each) not in _TRANSIENT_TYPES}
     for each in gc.get_referents(*found.values()):
         if isinstance(each, tuple | str | CodeType):
@@ -57,7 +57,10 @@ _LOAD_IMMORTAL: Final[int] = _opcodes._specialized_opmap["LOAD_CONST_IMMORTAL"] 
 
 
 def _widths() -> dict[int, int]:
-    """Return the size in bytes of each instruction with an inline cache, by opcode. Others have 2 bytes."""
+    """Return the size in bytes of each instruction that has an inline cache, by opcode.
+
+    All other instructions take 2 bytes.
+    """
     caches = _opcodes._inline_cache_entries  # noqa: SLF001 - as above
     found = {opcode.opmap[name]: 2 + 2 * count for name, count in caches.items()}
     for name, special in _opcodes._specializations.items():  # noqa: SLF001 - as above

@@ -18,9 +18,10 @@ _CHUNK_BYTES: Final = 1 << 20
 
 
 def compiled(source: bytes) -> bytes:
-    """Return a module's marshalled code, without a file name.
+    """Compile a module without a file name, and return the marshalled code.
 
-    Returns b"" if the source has errors or warnings, so that the process that runs it reports them.
+    Return b"" if the source has errors or warnings. The process that imports the module then compiles it and
+    reports the problems.
     """
     try:
         return MAGIC + marshal.dumps(compile(source, "", "exec", dont_inherit=True))

@@ -73,9 +73,9 @@ def open_output() -> None:
 
 
 def flush_output() -> bool:
-    """Flush the standard streams, and return whether that succeeded.
+    """Flush the standard streams, and return whether flushing succeeded.
 
-    As at the exit of standard Python, they may be None or closed.
+    The streams may be None or closed, which standard Python also tolerates at exit.
     """
     for stream in _opened_streams.values():  # the program may have replaced `sys.stdout`
         with contextlib.suppress(Exception):

@@ -9,7 +9,7 @@ __all__ = ["FilesReader"]
 
 
 class FilesReader(TraversableResources):
-    """The resources of one package, as a real path, so that `as_file` needs no temporary copy."""
+    """A resource reader that exposes a package as a real path, so that `as_file` needs no temporary copy."""
 
     def __init__(self, folder: str) -> None:
         self._folder = folder

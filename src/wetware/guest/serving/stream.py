@@ -50,7 +50,7 @@ class Exchange(Protocol):
         """Handle the client's disconnection."""
 
     def left(self) -> None:
-        """Handle a half-close: the client sends nothing more, and may be gone."""
+        """Handle a half-close. The client will send nothing more, and may have disconnected."""
 
     def taken(self, count: int) -> None:
         """Handle the acknowledgement that `count` bytes were sent to the client."""
@@ -106,7 +106,7 @@ class RequestStream:
         return b"".join(pieces)
 
     def refused(self, content: bytes) -> None:
-        """Hold back data that the host had no space for."""
+        """Keep data that the host had no space for, so that it can be sent later."""
         self._held = content
         self.interest = host.REQUESTS | host.REQUESTS_WRITABLE
 

@@ -145,10 +145,10 @@ def apply(membership: Membership, change: ConfChange) -> Membership:
 
 
 def check(membership: Membership, change: ConfChange, *, pending: bool) -> ConfChangeProblem | None:
-    """Return why a leader must not append a change, or None if it may.
+    """Return the reason why a leader must not append a membership change, or None if there is none.
 
-    A leader that lets only one unapplied change into its log, and checks each against the membership that it
-    has applied, never sees a committed change fail.
+    The leader allows only one unapplied change in its log, and checks each change against the membership that
+    it has applied. This guarantees that a committed change never fails.
 
     Args:
         membership: the membership that is in effect.

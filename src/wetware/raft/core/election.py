@@ -33,9 +33,9 @@ TRANSFER = b"transfer"
 
 
 def campaign_if_eligible(raft: RaftState, *, transfer: bool = False) -> None:
-    """Start an election, unless this node is the leader, is ineligible, or has unapplied changes.
+    """Start an election, unless this node is already the leader or is not eligible.
 
-    Only membership changes count as unapplied changes.
+    No election starts while the node has membership changes that it has not applied yet.
     """
     if raft.role is Role.LEADER or not raft.promotable() or _has_unapplied_conf_change(raft):
         return

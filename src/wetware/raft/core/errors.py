@@ -39,7 +39,11 @@ class NoLeaderError(DroppedError, BrokenError):
 
 
 class RefusedError(DroppedError, LocalError):
-    """The request was refused: this node is transferring leadership, was removed, or does not forward."""
+    """This node refused the request.
+
+    The node is transferring leadership, was removed from the group, or does not forward requests to the
+    leader.
+    """
 
 
 class OverloadedError(DroppedError, LimitError):
@@ -59,7 +63,7 @@ class ProtocolError(RemoteError):
 
 
 class LostEntriesError(ProtocolError):
-    """The log lacks entries that this node has acknowledged: it must rejoin under a new id."""
+    """This node's log has lost entries that the node acknowledged. The node must rejoin under a new id."""
 
 
 class CompactedError(LocalError):

@@ -49,10 +49,10 @@ def _install_snapshot(raft: RaftState, message: Message) -> None:
 
 
 def append(raft: RaftState, message: Message) -> None:
-    """Append the entries of the leader's message, and answer it.
+    """Append the entries in the leader's message, and send a response.
 
     Raises:
-        ProtocolError: the message contradicts entries that are committed here; nothing was appended.
+        ProtocolError: the message contradicts entries that this node has committed. Nothing was appended.
     """
     log = raft.log
     answer = Message(MessageType.APP_RESP, to=message.from_)
@@ -69,10 +69,10 @@ def append(raft: RaftState, message: Message) -> None:
 
 
 def heartbeat(raft: RaftState, message: Message) -> None:
-    """Update the commit index, and respond with the leader's context.
+    """Handle the leader's heartbeat: update the commit index, and echo the context in the response.
 
     Raises:
-        ProtocolError: the leader counts entries as acknowledged that are not here.
+        ProtocolError: the leader believes that this follower has acknowledged entries that its log lacks.
     """
     raft.log.commit_to(message.commit)
     raft.send(Message(MessageType.HEARTBEAT_RESP, to=message.from_, context=message.context))

@@ -82,7 +82,10 @@ def _check_quorum(raft: RaftState) -> None:
 
 
 def _broadcast_heartbeat(raft: RaftState) -> None:
-    """Send a heartbeat to every follower, tagged with the round of any pending reads."""
+    """Send a heartbeat to every follower.
+
+    The heartbeat carries the current round number, so that the responses can confirm pending reads.
+    """
     context = b""
     if raft.reads.waiting or raft.config.read_mode is ReadMode.LEASE:
         context = raft.reads.heartbeat_context(raft.now)
@@ -139,7 +142,7 @@ def _accepts_conf_change(raft: RaftState, change: ConfChange, pending_index: int
 
 
 def leave_joint_if_due(raft: RaftState) -> None:
-    """Propose to leave a joint membership that has `auto_leave` set, once that membership is applied."""
+    """Propose the end of a joint membership, if that membership is applied and has `auto_leave` set."""
     membership = raft.tracker.membership
     if not membership.auto_leave or raft.log.applied < raft.pending_conf_index:
         return

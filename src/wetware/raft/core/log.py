@@ -38,12 +38,12 @@ __all__ = ["Log"]
 
 
 class Log:
-    """The whole log.
+    """A node's whole Raft log: the entries in stable storage, followed by those not yet persisted.
 
     Args:
         storage: the stable part of the log.
-        max_applying_size: the maximum bytes of entries that were handed out for applying and not
-            acknowledged.
+        max_applying_size: the maximum bytes of entries that the application has received but not yet reported
+            as applied.
     """
 
     __slots__ = (
@@ -145,11 +145,11 @@ class Log:
             low += len(page)
 
     def find_conflict_by_term(self, index: int, term: int) -> tuple[int, int]:
-        """Return the largest index up to `index` whose entry has a term of at most `term`, and that term.
+        """Find the last entry at or before `index` whose term is at most `term`. Return its index and term.
 
         After a rejected append, all later entries are known to differ, so one round trip can skip whole terms
-        (thesis 3.5, end). The term is 0 (unknown) if the entry was compacted. This is a binary search, since
-        terms never decrease along a log.
+        (thesis 3.5, end). The returned term is 0 (unknown) if the entry was compacted. This is a binary
+        search, since terms never decrease along a log.
         """
         if index > self.last_index:
             return index, 0
@@ -188,10 +188,10 @@ class Log:
         self.last_index = entries[-1].index
 
     def maybe_append(self, index: int, term: int, entries: Sequence[Entry], commit: int) -> bool:
-        """Append what a leader sent, if the entry before it matches (thesis figure 3.1, AppendEntries).
+        """Append the leader's entries if this log has the preceding entry, given by `index` and `term`.
 
-        Matching entries are kept, so a duplicate or late message never truncates the log. The tail is
-        replaced only from the first conflicting entry.
+        This is AppendEntries in figure 3.1 of the Raft thesis. Matching entries are kept, so a duplicate or
+        late message never truncates the log. The tail is replaced only from the first conflicting entry.
 
         Raises:
             ProtocolError: a committed entry differs, or the entries are not consecutive; nothing was changed.
@@ -276,7 +276,7 @@ class Log:
         return self.unstable.next_snapshot()
 
     def accept_unstable(self) -> None:
-        """Record that all unstable entries and the snapshot were handed out for storing."""
+        """Record that the application has received all unstable entries and the snapshot to persist."""
         self.unstable.accept()
 
     def stored_to(self, index: int, term: int) -> None:
@@ -314,7 +314,7 @@ class Log:
         return self.slice(self.applying + 1, high, self._max_applying_size - self._applying_size)
 
     def accept_committed(self, index: int, size: int, *, allow_unstable: bool) -> None:
-        """Record that the entries up to `index`, of `size` bytes, were handed out for applying."""
+        """Record that the application has received the entries up to `index` (`size` bytes) to apply."""
         if index > self.committed:
             raise InternalError(f"cannot apply entry {index}: the commit index is only {self.committed}")
         self.applying = index

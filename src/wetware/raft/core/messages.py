@@ -125,12 +125,12 @@ def limit_size(entries: Sequence[Entry], max_size: int) -> Sequence[Entry]:
 
 
 class ConfState(NamedTuple):
-    """The members of a group at one index of the log. Ids are sorted.
+    """The members of a group at one index of the log, as sorted ids.
 
-    `voters_outgoing` is empty unless the membership is joint (thesis 4.3): then a decision needs a majority
-    of both lists.
-    `learners_next` are voters of the outgoing half that become learners when the joint membership is left;
-    with `auto_leave` the leader proposes that step itself.
+    `voters_outgoing` is empty unless the membership is joint (thesis 4.3). In a joint membership, a decision
+    needs a majority of both `voters` and `voters_outgoing`. `learners_next` lists the outgoing voters that
+    become learners when the joint membership ends. With `auto_leave`, the leader ends the joint membership
+    automatically.
     """
 
     voters: tuple[int, ...] = ()
@@ -156,14 +156,17 @@ class SoftState(NamedTuple):
 
 
 class ReadState(NamedTuple):
-    """A confirmed read: once `index` is applied, the request named by `context` may be answered."""
+    """A read that the leader has confirmed.
+
+    The request that `context` identifies may be answered once the entry at `index` is applied.
+    """
 
     index: int  # type: ignore[assignment]  # the field's word matters more than tuple.index
     context: bytes
 
 
 class Snapshot(NamedTuple):
-    """The state machine's state after the entry at `index`, and the membership there (thesis 5.1)."""
+    """The state machine's state and the group's membership as of the entry at `index` (thesis 5.1)."""
 
     index: int  # type: ignore[assignment]  # the field's word matters more than tuple.index
     term: int
@@ -261,16 +264,16 @@ class Message:
         from_: the sender's id. A transport must check it against the peer it authenticated.
         term: the sender's term; zero in local messages and in forwarded proposals and reads.
         log_term: the term of the entry at `index`.
-        index: of an append: the entry before `entries`; of its answer: the last entry that matches, or the
-            rejected `index`; of a vote request: the candidate's last entry.
-        entries: what to append, propose or apply; of a read: one entry with the read's context.
+        index: in an append, the index of the entry before `entries`. In an append response, the last index
+            that matches, or the rejected index. In a vote request, the candidate's last index.
+        entries: the entries to append, propose or apply. A read has one entry, which holds its context.
         commit: the sender's commit index, as far as the receiver may use it.
         vote: the vote to store (storage messages only).
         snapshot: the snapshot to install.
-        reject: the answer is no.
+        reject: whether this response rejects the request.
         reject_hint: where the rejecting node's log may match.
         context: a tag that the answer carries back.
-        responses: what to deliver once the storage thread has done its work.
+        responses: the messages to deliver once the storage thread has done its work.
     """
 
     type: MessageType
@@ -299,7 +302,7 @@ class ChangeType(enum.IntEnum):
 
 
 class Transition(enum.IntEnum):
-    """How a change is made: directly or through a joint membership, and how that is left (thesis 4.3).
+    """Whether a membership change uses a joint membership, and how that membership ends (thesis 4.3).
 
     `AUTO` makes the change directly if at most one voter changes. Otherwise it uses a joint membership that
     is left automatically.

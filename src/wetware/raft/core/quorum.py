@@ -37,7 +37,7 @@ def majority_index(voters: Collection[int], index_of: Callable[[int], int]) -> i
 
     Args:
         voters: the ids of the voters.
-        index_of: gives the index that a voter has reached; zero where nothing is known of the voter.
+        index_of: returns the index that a voter has reached, or zero if that is unknown.
     """
     if not voters:
         return MAX_INDEX

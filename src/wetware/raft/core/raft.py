@@ -52,7 +52,7 @@ _HANDLERS_BY_ROLE = {
 
 
 class Raft(RaftState):
-    """One node; see `RawNode` for the arguments and the interface."""
+    """The consensus algorithm of one Raft node. See `RawNode` for the arguments and the interface."""
 
     __slots__ = ()
 
@@ -94,7 +94,10 @@ class Raft(RaftState):
             election.campaign_if_eligible(self)
 
     def _step_higher_term(self, message: Message) -> bool:
-        """Advance to the message's term if required. Return whether to process the message."""
+        """Handle a message from a higher term, adopting that term if required.
+
+        Return whether the message should be processed further.
+        """
         kind = message.type
         if (
             kind in _VOTE_REQUESTS
@@ -108,7 +111,10 @@ class Raft(RaftState):
         return True
 
     def _step_lower_term(self, message: Message) -> None:
-        """Drop a message with a lower term, but respond if its sender would otherwise never catch up."""
+        """Drop a message from a lower term.
+
+        Send a response if the sender would otherwise never learn the current term.
+        """
         kind = message.type
         if kind is MessageType.APP or kind is MessageType.HEARTBEAT:
             # This node has incremented its term, but voters that still hear the old leader ignore it. The

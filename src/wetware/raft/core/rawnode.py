@@ -76,7 +76,7 @@ class ProposalResult(NamedTuple):
 @mypyc_attr(native_class=False)
 @dataclass(frozen=True, slots=True)
 class Status:
-    """The state of a node and, where it leads, the progress of the others.
+    """The state of a node and, if the node is the leader, the replication progress of each member.
 
     Attributes:
         id: the node's id.
@@ -167,7 +167,10 @@ class RawNode:
 
     @property
     def has_recent_leader_contact(self) -> bool:
-        """Whether this node heard a leader within the last `election_tick` ticks (with `check_quorum`)."""
+        """Whether this node has heard from a leader within the last `election_tick` ticks.
+
+        Always false unless `check_quorum` is enabled.
+        """
         return self._raft.has_recent_leader_contact()
 
     def is_up_to_date(self, index: int, term: int) -> bool:
@@ -302,8 +305,8 @@ class RawNode:
     def read_index(self, context: bytes) -> None:
         """Request a linearizable read. A `ReadState` with this context may appear in a later `Ready`.
 
-        It is lost if the leader changes or a forwarded message is dropped. Retry after a timeout, with a new
-        context.
+        The request is lost if the leader changes or a forwarded message is dropped. Retry after a timeout,
+        with a new context.
 
         Raises:
             NoLeaderError: no leader is known.
@@ -313,13 +316,14 @@ class RawNode:
         self._raft.step(message)
 
     def transfer_leader(self, transferee: int) -> None:
-        """Ask the leader to transfer leadership to a voter. It aborts after an election timeout."""
+        """Ask the leader to transfer leadership to a voter. The transfer aborts after an election timeout."""
         self._raft.step(Message(MessageType.TRANSFER_LEADER, from_=transferee))
 
     def forget_leader(self) -> None:
-        """Make a follower forget its leader until the next message from it, so that it can vote immediately.
+        """Make a follower forget its leader, so that the follower can vote immediately.
 
-        No effect with lease reads, because leases rely on followers not voting.
+        The next message from the leader undoes this. No effect with lease reads, because leases rely on
+        followers not voting.
         """
         self._raft.step(Message(MessageType.FORGET_LEADER))
 
@@ -353,11 +357,17 @@ class RawNode:
         self.pause_followers(node_ids)
 
     def report_unreachable(self, node_id: int) -> None:
-        """Report that a message to a node was not delivered, so that it is probed instead of flooded."""
+        """Report that a message to a node was not delivered.
+
+        The leader then sends that node one append at a time, instead of streaming entries.
+        """
         self._raft.step(Message(MessageType.UNREACHABLE, from_=node_id))
 
     def report_snapshot(self, node_id: int, *, ok: bool) -> None:
-        """Report whether a snapshot was delivered. Until then, nothing else is sent to that node."""
+        """Report whether a snapshot was delivered.
+
+        The leader sends the node nothing else until this report.
+        """
         self._raft.step(Message(MessageType.SNAP_STATUS, from_=node_id, reject=not ok))
 
     # --- what comes out -----------------------------------------------------------------------------------
@@ -384,10 +394,10 @@ class RawNode:
         return raft.lead != told.lead or raft.role is not told.role
 
     def ready(self) -> Ready:
-        """Return the pending work, which may be empty. See the rules in `ready`.
+        """Return the pending work, which may be empty. `ready.py` explains how to process it.
 
         Raises:
-            LocalError: the last one was not followed by `advance` (without asynchronous storage writes).
+            LocalError: storage writes are synchronous, and `advance` was not called for the previous `Ready`.
         """
         if self._advancing:
             raise LocalError("the last Ready has not been acknowledged: call advance() first")

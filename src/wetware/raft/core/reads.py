@@ -37,12 +37,12 @@ _CONTEXT = struct.Struct(">QQ")
 
 
 class PendingRead(NamedTuple):
-    """A read that waits for its round.
+    """A read that is waiting for a round of heartbeats to confirm the leadership.
 
     Attributes:
         round: the round that will confirm the read.
         index: the commit index to read at.
-        requester: the node that has asked.
+        requester: the node that requested the read.
         context: the name of the request.
     """
 
@@ -96,7 +96,7 @@ class Reads:
             )
 
     def postpone(self, requester: int, context: bytes) -> None:
-        """Keep a request until the leader has committed an entry of its term.
+        """Hold back a read request until the leader has committed an entry in its current term.
 
         Raises:
             OverloadedError: too many reads wait.
@@ -129,7 +129,10 @@ class Reads:
 
     @property
     def waiting(self) -> bool:
-        """Whether any reads are waiting for confirmation. If so, every heartbeat requests it again."""
+        """Whether any reads are waiting for confirmation.
+
+        While reads are waiting, every heartbeat asks the followers for confirmation again.
+        """
         return bool(self._pending)
 
     def heartbeat_context(self, tick: int) -> bytes:

@@ -37,7 +37,9 @@ __all__ = ["Ready"]
 
 
 class Ready(NamedTuple):
-    """A batch of work; see the rules of this file.
+    """A batch of work that the Raft core hands to its caller.
+
+    The module docstring explains in which order to process the fields.
 
     Attributes:
         soft_state: leader and role, if they changed.
@@ -46,9 +48,9 @@ class Ready(NamedTuple):
         entries: entries to append to the log (they may replace some that are there).
         snapshot: a snapshot to install in place of the log and the state machine.
         committed: entries to apply.
-        messages: messages to send, after all of the above that they depend on is stored.
-        must_sync: whether hard state and entries must be on disk before the messages leave; if not, the only
-            change is a commit index, which may be lost.
+        messages: messages to send once the state and entries that they depend on are stored.
+        must_sync: whether the hard state and entries must be on disk before the messages are sent. If false,
+            only the commit index has changed, and losing that change is harmless.
     """
 
     soft_state: SoftState | None = None

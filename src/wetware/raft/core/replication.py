@@ -78,7 +78,10 @@ def append(raft: RaftState, entries: Sequence[Entry]) -> None:
 
 
 def maybe_commit(raft: RaftState) -> bool:
-    """Commit the highest quorum-replicated index if it is in this term. Return whether it advanced."""
+    """Commit the highest entry that a quorum has stored, if that entry is from the current term.
+
+    Return whether the commit index advanced.
+    """
     return raft.log.maybe_commit(raft.tracker.committed(), raft.term)
 
 
@@ -90,7 +93,10 @@ def broadcast_append(raft: RaftState) -> None:
 
 
 def pause_followers(raft: RaftState, node_ids: Collection[int]) -> None:
-    """Pause these followers. Resume all other followers, and send them their missing entries (rule 5)."""
+    """Stop sending new entries to the given followers, and resume sending to all other followers.
+
+    A resumed follower is sent its missing entries (rule 5 in the module docstring).
+    """
     before = raft.paused_followers
     raft.paused_followers = frozenset(node_ids) - {raft.transferee}
     for node_id in before - raft.paused_followers:
@@ -146,7 +152,7 @@ def _send_snapshot(raft: RaftState, to: int, progress: Progress) -> bool:
 
 
 class AppendResult(NamedTuple):
-    """The effect of an append response: whether the follower advanced, and whether entries committed."""
+    """The effect of an append response: whether the follower's log and the commit index advanced."""
 
     progressed: bool = False
     committed: bool = False
@@ -208,10 +214,10 @@ def announce_commit(raft: RaftState, index: int, node_ids: Collection[int] | Non
 
 
 def _handle_rejection(raft: RaftState, message: Message, progress: Progress) -> None:
-    """Move `next` back as far as the follower's hint and the leader's log allow (thesis 3.5, end).
+    """Handle a rejected append by moving the follower's `next` index back (thesis 3.5, end).
 
     The follower reports that its term at `reject_hint` is `log_term`, and that its later entries conflict.
-    The logs can therefore only match at an index where the leader's term is not greater than that.
+    The logs can therefore only match at an index where the leader's term is at most `log_term`.
     """
     probe = message.reject_hint
     if message.log_term:
@@ -244,7 +250,10 @@ def snapshot_status(raft: RaftState, message: Message) -> None:
 
 
 def unreachable(raft: RaftState, message: Message) -> None:
-    """Switch a follower to probing, because a message to it was lost and later ones probably were too."""
+    """Switch a follower from streaming to probing after a message to it was lost.
+
+    The messages that were sent afterwards were probably lost too.
+    """
     progress = raft.tracker.progress[message.from_]
     if progress.state is FlowState.REPLICATE:
         progress.become_probe()

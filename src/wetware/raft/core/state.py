@@ -45,14 +45,15 @@ class RaftState:
     """One node's state; see `RawNode` for the arguments and the interface.
 
     Selected attributes:
-        messages, after_append: outgoing messages; the latter are held until earlier writes are persisted.
+        messages, after_append: outgoing messages. Those in `after_append` are held until earlier writes are
+            persisted.
         now: ticks since the start.
         election_timeout: ticks without a message from the leader before campaigning, randomized for this
             term.
         transferee: the target of a leadership transfer; zero for none.
         paused_followers: followers that temporarily get no new entries.
         pending_conf_index: no membership change after this index is in the log.
-        uncommitted_size: bytes of data that this leader took and that are not applied yet.
+        uncommitted_size: the bytes of data that this leader has accepted but not yet applied.
     """
 
     __slots__ = (
@@ -120,7 +121,10 @@ class RaftState:
         return progress is not None and not progress.learner and self.log.unstable.snapshot is None
 
     def has_recent_leader_contact(self) -> bool:
-        """Whether this node must refuse to vote because it has recently heard a leader (rule 3 of `raft`)."""
+        """Whether this node must refuse to vote because it has recently heard from a leader.
+
+        See rule 3 in `raft.py`.
+        """
         config = self.config
         if not config.check_quorum:
             return False
@@ -131,7 +135,7 @@ class RaftState:
     # --- terms and roles ----------------------------------------------------------------------------------
 
     def reset(self, term: int) -> None:
-        """Reset the role-specific state, in this term or a new one."""
+        """Reset the role-specific state, and move to `term` if that is a new term."""
         if self.term != term:
             self.term = term
             self.vote = NO_NODE

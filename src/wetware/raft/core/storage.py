@@ -40,7 +40,7 @@ __all__ = ["MemoryStorage", "Storage", "limit_size"]
 
 
 class Storage(Protocol):
-    """The stable part of the log, as the core sees it."""
+    """The interface through which the Raft core reads the persisted part of the log."""
 
     def initial_state(self) -> tuple[HardState, ConfState]:
         """Return the stored hard state, and the membership at the applied index.
@@ -81,12 +81,12 @@ class Storage(Protocol):
     def snapshot(self) -> Snapshot:
         """Return a snapshot for a follower that is too far behind.
 
-        It should be *recent*, best made on demand at the applied index: a follower that is not in its
-        `conf_state` ignores it.
+        The snapshot should be recent, and ideally created on demand at the applied index. A follower ignores
+        a snapshot whose `conf_state` does not list that follower.
 
         Raises:
-            SnapshotUnavailableError: not at this moment; the core asks again with the next heartbeat's
-            answer.
+            SnapshotUnavailableError: no snapshot is available yet. The core retries after the next heartbeat
+                response.
         """
         ...
 

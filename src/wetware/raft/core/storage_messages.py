@@ -30,9 +30,9 @@ __all__ = ["append_message", "append_response", "apply_message", "apply_response
 def append_response(raft: RaftState, snapshot: Snapshot | None) -> Message | None:
     """Build the acknowledgement that the log is stored up to its current end.
 
-    It always carries the current term and last entry, even if that entry was handed out earlier. An older
-    acknowledgement, for a log that was since overwritten and then rewritten with the same last entry, is
-    dropped because of its lower term.
+    The acknowledgement always carries the current term and the last entry, even if that entry was passed to
+    storage earlier. The term guards against a stale acknowledgement: if the log was overwritten and now ends
+    with the same entry again, the older acknowledgement has a lower term and is dropped.
     """
     stored = not raft.log.has_unstable()
     if stored and snapshot is None:
@@ -57,7 +57,10 @@ def append_message(
     snapshot: Snapshot | None,
     responses: Sequence[Message],
 ) -> Message:
-    """Build the request to store entries, hard state and a snapshot, and then send the responses."""
+    """Build the message that asks the append thread to store entries, hard state and a snapshot.
+
+    The thread delivers `responses` after the write.
+    """
     term, vote, commit = hard_state or EMPTY_HARD_STATE
     return Message(
         MessageType.STORAGE_APPEND,

@@ -31,7 +31,7 @@ __all__ = ["Unstable"]
 
 
 class Unstable:
-    """Entries, and perhaps a snapshot, on their way to stable storage.
+    """The log entries, and possibly a snapshot, that are not in stable storage yet.
 
     Args:
         offset: the index after the last one in storage.
@@ -64,20 +64,23 @@ class Unstable:
         return self.entries[low - self.offset : high - self.offset]
 
     def next_entries(self) -> list[Entry]:
-        """Return the entries that were not handed out yet."""
+        """Return the entries that have not been passed to storage yet."""
         return self.entries[self.in_progress - self.offset :]
 
     def next_snapshot(self) -> Snapshot | None:
-        """Return the snapshot, if there is one that was not handed out yet."""
+        """Return the snapshot if it has not been passed to storage yet, or else None."""
         return None if self.snapshot_in_progress else self.snapshot
 
     def accept(self) -> None:
-        """Record that everything was handed out for storing."""
+        """Record that all entries and the snapshot have been passed to storage."""
         self.in_progress = self.offset + len(self.entries)
         self.snapshot_in_progress = self.snapshot is not None
 
     def stored_to(self, index: int, term: int) -> bool:
-        """Drop the entries up to `index` if the acknowledged entry still has this term (rule 4)."""
+        """Drop the entries up to `index`, because storage has acknowledged them.
+
+        Nothing is dropped if the entry at `index` no longer has this term (rule 4 in the module docstring).
+        """
         position = index - self.offset
         if not 0 <= position < len(self.entries) or self.entries[position].term != term:
             return False

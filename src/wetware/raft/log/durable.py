@@ -81,9 +81,10 @@ class LogConfig:
 
 @dataclass(slots=True)
 class WriteBatch:
-    """The content of one `save`: `prepare` builds it, `flush` writes it, and `adopt` makes it visible.
+    """The data that one `save` writes.
 
-    The fields are internal to the log. `places` and `ref` give the on-disk locations after the flush.
+    `prepare` builds the batch, `flush` writes it to disk, and `adopt` makes it visible to the core. The
+    fields are internal to the log. After the flush, `places` and `ref` hold the locations on disk.
     """
 
     hard_state: HardState
@@ -252,7 +253,7 @@ class DurableLog:
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> None:
-        """Persist one step atomically: a snapshot from the leader, the entries after it, and the hard state.
+        """Atomically persist a snapshot from the leader, the entries that follow it, and the hard state.
 
         Callers can ignore the core's `must_sync`: if only the commit index has changed, nothing is written.
 
@@ -318,7 +319,11 @@ class DurableLog:
         return WriteBatch(state, records, entries, snapshot, restores=snapshot is not None)
 
     def worth_writing(self, hard_state: HardState) -> bool:
-        """Return whether a hard state must be written even if there are no entries (invariant 2)."""
+        """Return whether a hard state must be written even without any entries.
+
+        A change of only the commit index is not written, unless it commits a membership change (invariant 2
+        in the module docstring).
+        """
         return bool(self._hard_state_records(hard_state, alone=True))
 
     def _hard_state_records(self, state: HardState, *, alone: bool) -> list[Record]:
@@ -344,7 +349,7 @@ class DurableLog:
             )
 
     def flush(self, step: WriteBatch) -> None:
-        """Write a step to disk. This is the second phase of `save`, and raises the same errors."""
+        """Write a prepared batch to disk. This is the second phase of `save`, and raises the same errors."""
         self._check_open()
         try:
             self._lock.check()
@@ -378,10 +383,10 @@ class DurableLog:
         return records
 
     def adopt(self, step: WriteBatch) -> None:
-        """Make a flushed step visible to the core. This is the third phase of `save`.
+        """Make a flushed batch visible to the core. This is the third phase of `save`.
 
         Raises:
-            DiskError: an obsolete file could not be removed. The step itself is durable.
+            DiskError: an obsolete file could not be removed. The batch itself is durable.
         """
         self._hard_state = step.hard_state
         if step.places:
@@ -425,7 +430,7 @@ class DurableLog:
     def begin_snapshot(self, index: int, conf_state: ConfState) -> SnapshotFile:
         """Create the file for a snapshot at `index`.
 
-        Write it while the log is in use, then `prepare_snapshot`.
+        The log remains usable while the caller writes the file. Pass the finished file to `prepare_snapshot`.
 
         Raises:
             SnapshotOutOfDateError, CompactedError, UnavailableError: as for `create_snapshot`.
@@ -435,7 +440,7 @@ class DurableLog:
         return self._new_snapshot(Snapshot(index, self.term(index), conf_state))
 
     def prepare_snapshot(self, file: SnapshotFile) -> WriteBatch:
-        """Return the step that makes a finished file the current snapshot. Continue as after `prepare`.
+        """Return a batch that makes a finished snapshot file current. Pass the batch to `flush` and `adopt`.
 
         Raises:
             SnapshotOutOfDateError: a newer snapshot has arrived from the leader meanwhile.

@@ -35,9 +35,9 @@ class CorruptLogError(BrokenError):
 class DiskError(BrokenError):
     """A write or sync failed, and the log accepts no more appends.
 
-    After a failed sync it is unknown what reached the disk, and a second sync may report success for data
-    that the kernel has dropped (Rebello et al., "Can Applications Recover from fsync Failures?", 2020). The
-    only safe recovery is to reopen the log. Everything acknowledged earlier is still readable.
+    After a failed sync, it is unknown which data reached the disk. A second sync may even report success for
+    data that the kernel has dropped (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
+    The only safe recovery is to reopen the log. Everything that was acknowledged earlier is still readable.
     """
 
 

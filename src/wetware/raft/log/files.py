@@ -47,13 +47,13 @@ class File(Protocol):
         """Write all of `data` at `offset`, or raise `OSError`."""
 
     def reserve(self, size: int) -> None:
-        """Preallocate the file to at least `size` bytes, zero-filled, if that makes syncs cheaper."""
+        """Extend the file to at least `size` bytes with zeros, if preallocation makes syncs cheaper."""
 
     def truncate(self, size: int) -> None:
         """Truncate the file to `size` bytes."""
 
     def sync(self) -> None:
-        """Return once contents and length are on the disk."""
+        """Flush the file's contents and length to disk, and wait until they are durable."""
 
     def size(self) -> int:
         """Return the file's length in bytes."""
@@ -91,7 +91,7 @@ class FileSystem(Protocol):
         """Remove a file. Raises `FileNotFoundError` if there is none."""
 
     def sync(self) -> None:
-        """Flush the directory's entries, and its own entry in its parent, to disk."""
+        """Flush the directory's entries to disk, as well as the entry for this directory in its parent."""
 
     def lock(self) -> Lock:
         """Take the directory's writer lock. Raises `LogLockedError` if another writer has it."""
@@ -245,7 +245,8 @@ class OsFileSystem:
 def _parents(directory: Path) -> list[Path]:
     """Return this directory's ancestors on the same file system, outermost first.
 
-    Any of them may be newly created and not yet durable: by this process, a killed one, or the user.
+    Any ancestor may not be durable yet, because this process, a killed process or the user may have just
+    created it.
     """
     found: list[Path] = []
     try:
@@ -294,7 +295,10 @@ def _flock(file: OsFile, directory: Path) -> bool:
 
 
 class _Flock:
-    """`flock`: the kernel releases it when its holder dies, so a crash leaves nothing to clean up."""
+    """A lock based on `flock`.
+
+    The kernel releases the lock when its holder dies, so a crash leaves nothing to clean up.
+    """
 
     def __init__(self, file: OsFile) -> None:
         self._file = file
@@ -307,9 +311,10 @@ class _Flock:
 
 
 class _FencingLock:
-    """A fallback without `flock`: the newest opener wins, and the previous one notices at its next append.
+    """A lock for systems without `flock`.
 
-    A plain lock file would outlive a crash and need manual removal. Two writers can still overlap between the
+    The most recent process to open the log gets the lock. The previous holder notices at its next append. A
+    plain lock file would outlive a crash and need manual removal. Two writers can still overlap between the
     check and the write, so `flock` is preferred wherever it exists.
     """
 

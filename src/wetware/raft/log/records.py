@@ -141,7 +141,7 @@ def read_batch(
 ) -> tuple[list[StoredRecord], int]:
     """Parse batch number `batch` at `offset`. Return its records and its end offset.
 
-    If the batch is missing or incomplete, return no records, and the offset of the first missing one.
+    If the batch is missing or incomplete, return no records and the offset of the first missing record.
     """
     records = []
     while True:
@@ -156,7 +156,10 @@ def read_batch(
 
 
 def is_later_batch(data: bytes, offset: int, *, salt: int, batch: int) -> bool:
-    """Return whether a valid record of a later batch exists at or after `offset` (invariant 2)."""
+    """Return whether `data` has a valid record of a later batch at or after `offset`.
+
+    See invariant 2 in the module docstring.
+    """
     view = memoryview(data)
     needle = _CRC.pack(salt)
     while (offset := data.find(needle, offset)) >= 0:
@@ -200,11 +203,11 @@ class SegmentHeader(NamedTuple):
 
 
 class DurabilityMark(NamedTuple):
-    """A high-water mark: the log was durable up to this position when the mark was written.
+    """A high-water mark that records up to which position the log was durable.
 
-    It is written after each sync, but not synced itself. It alternates between two slots, so that a torn
-    write leaves the other intact. It may be stale but never claims too much, so a log that is shorter than
-    its mark has lost acknowledged data.
+    The mark is written after each sync, but is not synced itself. Writes alternate between two slots, so that
+    a torn write leaves one slot intact. A mark may be stale, but never lies beyond the durable data. A log
+    that is shorter than its mark has therefore lost acknowledged data.
 
     Attributes:
         sequence: the segment's number.

@@ -64,7 +64,9 @@ class Recovery:
         self._newest_data = b""
 
     def batches(self) -> Iterator[tuple[int, list[StoredRecord]]]:
-        """Yield each batch with its segment's number, oldest first. Consume them all before `repair_tail`.
+        """Yield each batch with its segment's number, oldest first.
+
+        Consume all batches before calling `repair_tail`.
 
         Raises:
             CorruptLogError: acknowledged data is damaged or missing.

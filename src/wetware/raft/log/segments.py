@@ -90,7 +90,7 @@ class Tail:
         prev: the checksum of the last record.
         batch: the number of the next batch in the newest segment.
         reserved: the preallocated length of the newest segment, in bytes.
-        marks: the number of marks written. Even ones go into the first slot.
+        marks: the number of durability marks written. Even-numbered marks go into the first slot.
     """
 
     log_id: bytes
@@ -198,11 +198,11 @@ class Segments:
     def append(
         self, records: Sequence[Record], preamble: Callable[[], Sequence[Record]]
     ) -> list[RecordLocation]:
-        """Make a batch durable, and return the place of each of its records.
+        """Write a batch of records durably, and return the location of each record.
 
         Args:
             records: the batch, not empty.
-            preamble: gives the first records of a new segment, should this batch need one.
+            preamble: returns the first records of a new segment. It is called if this batch starts a segment.
 
         Raises:
             DiskError: the batch is not durable, and no further append will be accepted.
@@ -259,9 +259,9 @@ class Segments:
         self._tail.reserved = size
 
     def acknowledge(self) -> None:
-        """Write the mark.
+        """Write the durability mark, which records how far the log is known to be on disk.
 
-        Everything that it covers is already durable, so a failure only prevents further appends.
+        The data up to the mark is already durable, so a failure here only prevents further appends.
         """
         tail = self._tail
         newest = tail.newest
@@ -307,7 +307,7 @@ class Segments:
     # dropping and closing
 
     def drop_before(self, sequence: int) -> None:
-        """Remove the segments below a number; their content must not be needed any more.
+        """Remove the segments whose numbers are below `sequence`. Their content must no longer be needed.
 
         Raises:
             DiskError: a segment could not be removed; it only takes up space.

@@ -210,7 +210,7 @@ def load(fs: FileSystem, log_id: bytes, ref: SnapshotRef) -> Snapshot:
 
 
 def remove_other_snapshots(fs: FileSystem, names: Sequence[str], keep: SnapshotRef | None) -> None:
-    """Remove every snapshot file but one.
+    """Remove all snapshot files except `keep`.
 
     Raises:
         DiskError: a file could not be removed; it only takes up space.
@@ -226,8 +226,8 @@ def remove_other_snapshots(fs: FileSystem, names: Sequence[str], keep: SnapshotR
 def next_sequence(names: Sequence[str]) -> int:
     """Return an unused snapshot number.
 
-    Numbers are never reused, even if writing the snapshot's record failed. That record may still turn out to
-    be on disk, and must then find its own file or none.
+    Numbers are never reused, even if writing a snapshot's log record failed. The record may have reached the
+    disk anyway, and must never refer to the file of a different snapshot.
     """
     return max(map(_sequence_of, names), default=0) + 1
 

@@ -22,7 +22,7 @@ __all__ = ["Applier"]
 
 
 class Applier:
-    """Drives a member's application of committed entries.
+    """Applies a member's committed entries, in a separate task if the state machine is asynchronous.
 
     Args:
         member: the member.

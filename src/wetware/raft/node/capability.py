@@ -89,9 +89,10 @@ class RaftNode(Node):
         return runner
 
     def peer(self, node_id: int) -> Raft_Server:
-        """Return the capability for one authenticated peer.
+        """Return the capability to give to one authenticated peer.
 
-        Through it, that member cannot impersonate another, and sees the others only as a client does.
+        The peer cannot use this capability to impersonate another member, and gets only client access to the
+        other members.
         """
         return PeerServer(self, node_id)
 
@@ -125,10 +126,10 @@ class RaftNode(Node):
         return found
 
     def taken(self, sender: int, call: Context) -> None:
-        """Defer the response to a batch until there are messages for its sender, or until the next tick.
+        """Defer the response to a peer's batch until there are messages for the peer, or the next tick.
 
-        Peers use the response only for liveness and flow control, and responding to each batch separately
-        would cost as much as the batch. Piggybacking this member's messages on it saves a call.
+        Peers use the response only for liveness and flow control, and a separate response would cost as much
+        as the batch itself. Piggybacking this member's messages on the response saves a call.
 
         Args:
             sender: the member that sent the batch, if it accepts messages in the response; else 0.

@@ -160,7 +160,7 @@ class RaftClient:
             return self._session
 
     async def _retry_on_members(self, ask: Callable[[Raft], Awaitable[T | None]], timeout: float | None) -> T:
-        """Call `ask` on one member after another until it returns something other than None."""
+        """Call `ask` on each member in turn, until a call returns something other than None."""
         pause = _MIN_BACKOFF_SECONDS
         async with asyncio.timeout(self._timeout if timeout is None else timeout):
             while True:

@@ -34,7 +34,7 @@ _EMPTY_RESULTS: Final = MessageBuilder()
 
 
 class DeferredAnswer:
-    """A call that will be answered later. Like a future, it can be a request's token (`Running`).
+    """An RPC call that will be answered later. It can serve as a request's `Token`, like a future.
 
     Args:
         context: the call, whose handler returns `LATER`.
@@ -74,9 +74,10 @@ class DeferredAnswer:
 
 
 class AnswerBatch:
-    """Several calls that are answered together: the first with content, the others with empty results.
+    """A group of RPC calls that are answered together.
 
-    Their handlers return `LATER`.
+    The first call gets the content, and the other calls get empty results. The handlers of the calls return
+    `LATER`.
     """
 
     __slots__ = ("_calls",)
@@ -93,7 +94,7 @@ class AnswerBatch:
 
     @property
     def has_waiters(self) -> bool:
-        """Whether the caller of the first call still waits, as far as is known."""
+        """Whether the first call is still open, as far as this side knows."""
         return not self._calls[0].done
 
     def answer(self, content: Content | None = None) -> None:

@@ -31,15 +31,18 @@ class OutcomeUnknownError(AnyOutcomeUnknownError):
 
 
 class CannotApplyError(InternalError):
-    """Raised by a state machine for an entry that only other members can apply. It stops this member."""
+    """The state machine cannot apply an entry that other members can apply.
+
+    A state machine raises this error to stop its member.
+    """
 
 
 class RefusedByMachineError(LocalError):
-    """The state machine refused the command, on every member. The message is its reason."""
+    """The state machine refused the command on every member. The error message gives the reason."""
 
 
 class ReadTimeoutError(BrokenError):
-    """The deadline passed before a leader confirmed the read: no quorum can be reached, or it is slow."""
+    """The deadline passed before a leader confirmed the read, because the quorum is unreachable or slow."""
 
 
 class MembershipTimeoutError(BrokenError):
@@ -58,9 +61,9 @@ class RemovedError(ClosedError):
 
 
 class NodeFailedError(BrokenError):
-    """This member has failed, for example because of its disk, and must be restarted.
+    """This member has failed, for example because of a disk error, and must be restarted.
 
-    Others are unaffected.
+    The other members are not affected.
     """
 
 

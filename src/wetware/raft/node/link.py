@@ -77,7 +77,7 @@ class Link:
         self._error: WetwareError | None = None
 
     def wake(self) -> None:
-        """Send the queued messages, or wake the task to do it."""
+        """Send the queued messages, or wake the link's background task to send them."""
         outbox = self._outbound.outboxes.get(self.peer)
         if outbox and (reply := self._reply(self.peer)) is not None:
             reply(encode_batch(outbox.take(self._options.max_batch_bytes)))
@@ -85,7 +85,10 @@ class Link:
             self._waiting.set()
 
     def _send_queued(self, port: PeerPort) -> bool:
-        """Send while the window allows. Return False if the task must take over."""
+        """Send queued messages as long as flow control allows.
+
+        Return False if the link's background task must send the remaining messages.
+        """
         outbox, calls, options = self._outbound.outboxes.get(self.peer), self._calls, self._options
         while calls and calls[0].done:
             if calls[0].error is not None:
@@ -100,7 +103,7 @@ class Link:
         return len(calls) < options.window
 
     async def port(self) -> PeerPort:
-        """Return the peer's port, looking it up if necessary.
+        """Return the transport (`PeerPort`) to the peer, looking up the peer if necessary.
 
         Raises:
             BrokenError: the peer cannot be found.

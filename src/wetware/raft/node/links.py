@@ -32,7 +32,7 @@ log: Final = logging.getLogger("wetware.raft")
 
 
 class Links:
-    """One member's links.
+    """The connections from one member to its peers.
 
     Args:
         member: the member whose messages are sent.

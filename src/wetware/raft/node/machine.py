@@ -33,7 +33,7 @@ _SIZES = struct.Struct("<II")
 
 
 class StateMachine(Protocol):
-    """A deterministic state machine; each method but `items` may be a coroutine."""
+    """A deterministic state machine. Every method except `items` may be a coroutine function."""
 
     def apply(self, item: Item) -> bytes | Awaitable[bytes | None] | None:
         """Apply a committed item, and return the result for its proposer."""
@@ -48,7 +48,7 @@ class StateMachine(Protocol):
         ...
 
     def snapshot(self) -> bytes | Iterator[bytes] | Awaitable[bytes]:
-        """Serialize the whole state (rule 6)."""
+        """Serialize the whole state. See rule 6 in the module docstring."""
         ...
 
     def restore(self, data: bytes) -> Awaitable[None] | None:
@@ -79,7 +79,10 @@ class ItemMap:
         return list(self.values.items())
 
     def snapshot(self) -> bytes:
-        """See `StateMachine.snapshot`: for each item both lengths (4 bytes each), key and value."""
+        """Serialize the map.
+
+        Each item is the key's length and value's length (4 bytes each), key and value.
+        """
         parts = []
         for key, value in self.values.items():
             parts += [_SIZES.pack(len(key), len(value)), key, value]

@@ -49,7 +49,7 @@ def result_of(answer: Answer) -> bytes:
 
 
 class Node(ReceivingRuntime):
-    """A Raft member that reaches its peers through ports. See `Running` for the arguments."""
+    """A Raft member that reaches its peers through `PeerPort`s. See `MemberRuntime` for the arguments."""
 
     async def put(self, key: bytes, value: bytes, *, timeout: float | None = None) -> bytes:
         """Apply an item to every member's state machine, exactly once.
@@ -65,7 +65,8 @@ class Node(ReceivingRuntime):
         Raises:
             RefusedByMachineError: the state machine raised.
             OutcomeUnknownError: the deadline passed, and the item may be in the log.
-            DroppedError: it was certainly not executed: no leader was found in time, or too much is pending.
+            DroppedError: the item was definitely not applied, because no leader was found in time or too many
+                requests are pending.
             StoppedError, RemovedError, NodeFailedError: this member is unavailable. Nothing was done.
         """
         item = Item(key, value)
@@ -73,7 +74,10 @@ class Node(ReceivingRuntime):
         return result_of(answer)
 
     def ask_put(self, token: Token, key: bytes, value: bytes) -> None:
-        """Start a put without waiting for it. The token receives an `Answer`, which `result_of` decodes."""
+        """Start a `put` without waiting for its result.
+
+        `token`, such as a future, later receives an `Answer`, which `result_of` decodes.
+        """
         self._check_running()
         self.member.put(token, tuple.__new__(Item, (key, value)), self._loop.time() + self.options.timeout)
         self._wake()
@@ -112,7 +116,7 @@ class Node(ReceivingRuntime):
     def ask_put_session(
         self, token: Token, session: int, sequence: int, acknowledged: int, key: bytes, value: bytes
     ) -> None:
-        """Like `put_session`, but set the `Answer` on a token."""
+        """Start a `put_session` without waiting. `token`, such as a future, later receives the `Answer`."""
         item = Item(key, value)
         self.request(
             lambda token, at: self.member.put_session(token, session, sequence, acknowledged, item, at), token
@@ -137,7 +141,7 @@ class Node(ReceivingRuntime):
         return [Item(key, value) for key, value in self.machine.items()]
 
     async def barrier(self, *, timeout: float | None = None) -> None:
-        """Wait until the state machine here has applied everything that was committed before the call."""
+        """Wait until the local state machine has applied all entries that were committed before this call."""
         await self._request(self.member.read, timeout)
 
     def status(self) -> MemberStatus:
@@ -157,7 +161,7 @@ class Node(ReceivingRuntime):
         await self.change(node_id, Goal.VOTER if voter else Goal.LEARNER, timeout=timeout)
 
     async def remove(self, node_id: int, *, timeout: float | None = None) -> None:
-        """Remove a member, dead or alive. If it is the leader, it transfers leadership first.
+        """Remove a member, whether it is dead or alive. A leader transfers leadership before it is removed.
 
         Raises:
             ConfChangeError: the node is the last voter. Other errors are as for `add`.
@@ -197,7 +201,10 @@ class Node(ReceivingRuntime):
                 await self._wait_for_leader_change(min(left, self.options.tick))
 
     async def change_here(self, node_id: int, goal: Goal, *, timeout: float | None = None) -> bool:
-        """Perform `change` if this member is the leader. Return False if it is not, or steps down."""
+        """Perform `change` if this member is the leader.
+
+        Return False if this member is not the leader, or steps down before the change is complete.
+        """
         if not self.member.is_leader():
             return False
         if goal is Goal.GONE and node_id == self.id:

@@ -105,7 +105,7 @@ class Options:
         """Return the consensus core's settings.
 
         Raises:
-            LocalError: they contradict each other.
+            LocalError: the settings contradict each other.
         """
         return Config(
             id=node_id,

@@ -88,7 +88,7 @@ class CapabilityPort:
         return _InFlightBatch(self._now.send(msg=batch, takes_answer=True), self._answered)
 
     async def send_snapshot(self, head: bytes, data: bytes) -> None:
-        """See `PeerPort.send_snapshot`; a streaming call's window is the flow control."""
+        """Send a snapshot with streaming calls, which provide flow control. See `PeerPort.send_snapshot`."""
         sink = self._raft.snapshot(head=head).sink
         for piece in chunks(data, self._options.chunk_size):
             await self._with_timeout(sink.write(data=piece))

@@ -17,7 +17,10 @@ __all__ = ["Connect", "InFlightSend", "PeerPort", "Token"]
 
 
 class InFlightSend(Protocol):
-    """A batch in flight. Awaiting it returns once it is acknowledged, or raises."""
+    """A batch of messages in flight.
+
+    Awaiting this object returns once the peer acknowledges the batch, and raises if sending fails.
+    """
 
     @property
     def done(self) -> bool:
@@ -33,7 +36,7 @@ class InFlightSend(Protocol):
 
 
 class Token(Protocol):
-    """The receiver of a request's outcome: a future, or another object with its methods."""
+    """Receives the outcome of a request. This is a future, or another object with the same methods."""
 
     def done(self) -> bool:
         """Return whether the caller has stopped waiting."""
@@ -51,8 +54,8 @@ class Token(Protocol):
 class PeerPort(Protocol):
     """The transport to one peer.
 
-    Any method may raise a `BrokenError`, after which the peer is looked up again. Other errors concern only
-    the data that was sent.
+    Any method may raise a `BrokenError`, after which the peer is looked up again. Any other error affects
+    only the data that was being sent.
     """
 
     def send(self, batch: bytes) -> InFlightSend:

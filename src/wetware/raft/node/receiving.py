@@ -75,7 +75,7 @@ class ReceivingRuntime(MemberRuntime):
         """Hand a complete snapshot to the member.
 
         Raises:
-            ProtocolError: the data is not what the head announced.
+            ProtocolError: the data does not match the snapshot's header.
         """
         message = assembly.done()
         self._check_running()

@@ -55,7 +55,7 @@ _TICKS_BETWEEN_CLEANUPS: Final = 20
 
 
 class MemberRuntime:
-    """A running member. `node` adds the request methods.
+    """A running Raft member. The subclass in `node.py` adds the request methods.
 
     Args:
         node_id: the member's id: positive, below 2**64 - 2, and never used by another member of the group.
@@ -163,11 +163,17 @@ class MemberRuntime:
         """Hook that is called before a graceful stop."""
 
     async def stopped(self) -> None:
-        """Wait until the member has stopped, whatever the reason (`failure`)."""
+        """Wait until the member has stopped for any reason.
+
+        If an error stopped it, `failure` holds the error.
+        """
         await self._stopped.wait()
 
     def pause(self) -> None:
-        """Freeze like a stopped process: messages are lost, and requests wait until their deadlines."""
+        """Freeze the member like a suspended process.
+
+        Messages are lost, and requests wait until their deadlines.
+        """
         self._paused = True
 
     def resume(self) -> None:
@@ -252,7 +258,7 @@ class MemberRuntime:
     # --- turns
 
     def _wake(self) -> None:
-        """Schedule the member to advance, together with the other events of this turn."""
+        """Schedule the member to advance once for all events of this event loop iteration."""
         self._stirred = True
         self._schedule_turn()
 
@@ -288,10 +294,10 @@ class MemberRuntime:
                 self._schedule_turn()
 
     def _work(self) -> bool:
-        """Do this turn's work, and return whether more is left for the next turn.
+        """Do the work of this event loop iteration, and return whether work remains for the next iteration.
 
-        Messages are sent before the disk and the state machine run, and results are returned before further
-        entries are applied, because other members and callers are waiting for them.
+        Messages are sent before disk writes and the state machine run, because other members are waiting for
+        the messages. Likewise, callers get their results before further entries are applied.
         """
         member = self.member
         for _ in range(_STEPS_PER_TURN):
@@ -327,7 +333,7 @@ class MemberRuntime:
         self._flush_responses()
 
     def _flush_responses(self) -> None:
-        """Hook that is called after callers were answered, to flush the responses."""
+        """Flush the responses to callers. This hook is called after the callers were answered."""
 
     async def _tick_loop(self) -> None:
         loop, tick = self._loop, self.options.tick
@@ -354,7 +360,10 @@ class MemberRuntime:
                 self._links.forget_nonmembers()
 
     def _drive_writes(self) -> bool:
-        """Start the next write if none is in progress. Return whether a finished one gave the member work."""
+        """Start the next log write if no write is in progress.
+
+        Return whether a write has finished and given the member new work.
+        """
         again, member, writer = False, self.member, self._writer
         while not writer.busy and (job := member.next_write()) is not None:
             if not (job.light or writer.write(job)):
@@ -380,7 +389,7 @@ class MemberRuntime:
     # --- peers
 
     def _set_timer(self) -> None:
-        """Set the timer for `Member.next_deadline`, since no event will wake the member then."""
+        """Set a timer for `Member.next_deadline`, because no other event would wake the member then."""
         due, alarm = self.member.next_deadline, self._alarm
         if due is None or (alarm is not None and alarm.when() <= due):
             return  # an early alarm is harmless
@@ -393,11 +402,17 @@ class MemberRuntime:
         self._advance_now()
 
     def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
-        """Return a function that piggybacks a batch on the response to a peer's pending call, or None."""
+        """Return a function that sends a batch in the response to one of the peer's pending calls.
+
+        Return None if the peer has no pending call.
+        """
         return None
 
     def _acknowledge_batches(self) -> None:
-        """Answer all pending batches from peers together, to save responses. Subclasses override this."""
+        """Acknowledge all pending batches from peers at once, to reduce the number of responses.
+
+        Subclasses override this method.
+        """
 
     def _disconnected(self, peer: int) -> None:
         if not (self._paused or self._ended):
@@ -421,7 +436,7 @@ class MemberRuntime:
         return self._loop.time() + (self.options.timeout if timeout is None else timeout)
 
     def request(self, ask: Callable[[Any, float], None], token: Token, timeout: float | None = None) -> None:
-        """Start a request, whose outcome is set on the token."""
+        """Start a request by calling `ask(token, deadline)`. `token` later receives the outcome."""
         self._check_running()
         ask(token, self._deadline(timeout))
         self._wake()

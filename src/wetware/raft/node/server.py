@@ -87,7 +87,7 @@ def _put_session_results(answer: Answer) -> dict[str, Any]:
 
 
 class ClientServer(Raft_Server):
-    """A member's capability for programs."""
+    """Serves the RPC interface that a member offers to client programs."""
 
     def __init__(self, node: RaftNode) -> None:
         self._node = node
@@ -177,7 +177,7 @@ def _not_granted() -> WetwareError:
 
 
 class PeerServer(ClientServer):
-    """A member's capability for peers and operators.
+    """Serves the RPC interface that a member offers to its peers and to operators.
 
     Args:
         node: the member.
@@ -189,9 +189,10 @@ class PeerServer(ClientServer):
         self._peer = peer
 
     async def _members(self) -> dict[int, Any]:
-        """Return all members.
+        """Return the capabilities of all members, by id.
 
-        A peer gets client capabilities, since the full ones act in this member's name.
+        A peer gets only client capabilities for the other members. The full capabilities would let the peer
+        impersonate this member.
         """
         members: dict[int, Any] = dict(await self._node.members())
         if self._peer is not None:

@@ -63,7 +63,7 @@ class Store(Protocol):
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> Any:
-        """Validate a write, and return its step."""
+        """Validate a write, and return a batch to pass to `flush` and `adopt`."""
         ...
 
     def worth_writing(self, hard_state: HardState) -> bool:
@@ -71,19 +71,19 @@ class Store(Protocol):
         ...
 
     def begin_snapshot(self, index: int, conf_state: ConfState) -> SnapshotWriter:
-        """Start a local snapshot, which is written concurrently with other steps."""
+        """Start writing a local snapshot. Other writes to the log may continue in the meantime."""
         ...
 
     def prepare_snapshot(self, file: Any) -> Any:
-        """Return the step that makes a finished snapshot the current one."""
+        """Return a batch that makes a finished snapshot current. Pass the batch to `flush` and `adopt`."""
         ...
 
     def flush(self, step: Any) -> None:
-        """Make a step durable. This may be called in a thread."""
+        """Make a prepared batch durable. This may be called in a thread."""
         ...
 
     def adopt(self, step: Any) -> None:
-        """Make a flushed step visible to the core."""
+        """Make a flushed batch visible to the Raft core."""
         ...
 
     def compact(self, index: int) -> None:

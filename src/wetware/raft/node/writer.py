@@ -75,7 +75,7 @@ class Writer:
             self._thread = LogThread(loop, self._on_thread_write_done, name)
 
     def write(self, job: WriteJob) -> bool:
-        """Perform a write inline and return True, or hand it to the thread and return False.
+        """Perform a write job on the event loop and return True, or pass it to the thread and return False.
 
         Raises:
             DiskError, CorruptLogError, LogLockedError: the member cannot continue.

@@ -27,7 +27,7 @@ __all__ = ["Client", "Request"]
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One attempt of a client.
+    """One attempt by a simulated client to perform an operation.
 
     Attributes:
         client: the client.
@@ -66,7 +66,7 @@ class Request:
 
 
 class Client:
-    """One client.
+    """A simulated client, which performs one operation at a time.
 
     Args:
         world: the simulation.
@@ -117,7 +117,7 @@ class Client:
         self._send_attempt()
 
     def _send_attempt(self) -> None:
-        """Send an attempt, to the same node as last time if that responded."""
+        """Send an attempt of the current operation. Reuse the previous node if that node responded."""
         world = self._world
         self._attempt += 1
         attempt = self._attempt

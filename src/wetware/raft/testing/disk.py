@@ -55,7 +55,10 @@ class _Inode:
         self.pending.clear()
 
     def lose_power(self, rng: random.Random) -> None:
-        """Apply a power failure to this file (rule 1)."""
+        """Simulate a power failure, in which this file may lose any writes that were not synced.
+
+        See rule 1 in the module docstring.
+        """
         moments = len(self.pending)
         if moments:
             lengths = [len(self.durable)]
@@ -144,7 +147,10 @@ class SimulatedDisk:
         self._faults.append([operation, error, skip])
 
     def lose_power(self) -> None:
-        """Crash the machine (rule 1)."""
+        """Simulate a power failure, which may lose data that was not synced.
+
+        See rule 1 in the module docstring.
+        """
         rng = self.rng
         names = dict(self._durable_names)
         lasting = rng.choice([0.0, 0.5, 1.0])
@@ -165,7 +171,10 @@ class SimulatedDisk:
         self.kill()
 
     def kill(self) -> None:
-        """Kill the process that has files open (rule 2), and cancel any injected faults."""
+        """Simulate killing the process that uses the disk, and cancel any injected faults.
+
+        See rule 2 in the module docstring.
+        """
         self.life += 1
         self.locked = False
         self.clear_faults()
@@ -195,7 +204,7 @@ class SimulatedDisk:
             self._names[name] = self._durable_names[name] = _Inode(bytearray(data), bytearray(data))
 
     def copy(self, rng: random.Random) -> SimulatedDisk:
-        """Return a new disk with this one's visible content, all of it durable."""
+        """Return a new disk on which all of this disk's currently readable content is durable."""
         other = SimulatedDisk(rng, capacity=self.capacity)
         for name, inode in self._names.items():
             other.put(name, bytes(inode.current))

@@ -41,7 +41,7 @@ class StoredLog(Protocol):
 
 
 class Invariants:
-    """The safety checks, and the history of all nodes that they need."""
+    """Checks Raft's safety properties against the recorded history of all nodes."""
 
     def __init__(self) -> None:
         self._leaders: dict[int, int] = {}  # term -> node
@@ -59,7 +59,7 @@ class Invariants:
         return len(self._leaders)
 
     def check_leader(self, node_id: int, term: int, log: Callable[[int], int | None]) -> None:
-        """Check a node that is the leader of a term.
+        """Check the safety properties that must hold for the leader of a term.
 
         Args:
             node_id: the leader.
@@ -85,7 +85,10 @@ class Invariants:
                 )
 
     def check_stored(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
-        """Check entries that a node stores after an entry whose term is `before`."""
+        """Check the log matching property for entries that a node stores.
+
+        `before` is the term of the entry that precedes `entries`.
+        """
         for entry in entries:
             known = self._entries.setdefault((entry.index, entry.term), (before, entry))
             if known[1] != entry or known[0] != before:
@@ -129,7 +132,7 @@ class Invariants:
             )
 
     def check_conf_change(self, node_id: int, index: int, before: ConfState, after: ConfState) -> bool:
-        """Check a membership change that a node applies. Return True if it is the first node to do so."""
+        """Check a membership change that a node applies. Return True if no other node has applied it yet."""
         known = self._memberships.get(index)
         if known is None:
             self._memberships[index] = after
@@ -148,9 +151,9 @@ class Invariants:
     def check_sent(self, message: Message, stored: HardState, last_index: int) -> None:
         """Check an outgoing message against the hard state and the last index on the sender's disk.
 
-        An acknowledgement from a lower term may name entries that a later leader has since replaced. That is
-        harmless, since no majority had what that leader lacks; `check_commit_quorum` would detect it
-        otherwise.
+        An acknowledgement from a lower term may refer to entries that a later leader has since replaced. This
+        is harmless, because entries that the later leader lacks were never on a majority. If they were,
+        `check_commit_quorum` would detect it.
         """
         kind = message.type
         broken = False

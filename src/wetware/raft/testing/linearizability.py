@@ -259,7 +259,7 @@ def _check_key(key: Hashable, operations: Sequence[Operation], model: Model, lim
 
 
 def _first_return(after: list[int], end: int) -> int:
-    """Return the unplaced operation that returns first."""
+    """Return the operation that returns first, among the operations that are not linearized yet."""
     event = after[end]
     while event % 2 == 0:
         event = after[event]

@@ -30,7 +30,7 @@ _GOALS = {
 
 
 class Nemesis:
-    """Injects faults, and also acts as the administrator.
+    """Injects faults into a simulation, and also acts as the group's administrator.
 
     Args:
         world: the simulation.
@@ -116,11 +116,11 @@ class Nemesis:
             world.note(f"n{server.id}'s disk will fail a {operation}")
 
     def _damage(self) -> None:
-        """Flip a bit on a stopped node's disk. The node must detect that, and is then lost for good.
+        """Flip a bit on a stopped node's disk. The node must detect the damage, and then never restarts.
 
-        So the group must be able to continue without it, and no membership change may be in progress. The
-        process is killed without a power failure, because after one a damaged last batch looks like a torn
-        one.
+        The group must therefore be able to continue without the node, and no membership change may be in
+        progress. The process is killed without a power failure, because a damaged last batch would look like
+        a torn write after a power failure.
         """
         world = self._world
         membership = world.membership
@@ -245,7 +245,10 @@ class Nemesis:
                     world.boot(part.node_id)
 
     def _request_change(self, leader: Server, part: Change) -> None:
-        """Request a change as `Node.add` and `Node.remove` do, leaving the steps to the member."""
+        """Ask the leader for a membership change in the same way as `Node.add` and `Node.remove`.
+
+        The leader itself chooses the steps that carry out the change.
+        """
         world, goal = self._world, _GOALS[part.type]
         world.note(f"n{leader.id} is asked to make n{part.node_id} {goal.value}")
         if leader.change(part.node_id, goal):

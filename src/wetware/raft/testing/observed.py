@@ -24,7 +24,7 @@ Promise = tuple[int, int, int, int]
 
 
 class ObservedLog(DurableLog):
-    """A log whose writes are checked.
+    """A durable log whose writes are checked against Raft's safety properties.
 
     Attributes:
         promised: the state on disk after the last successful write.
@@ -82,7 +82,7 @@ class ObservedLog(DurableLog):
 
 
 class ObservedMember(Member):
-    """A member that reports membership changes to its server."""
+    """A member that reports membership changes to its simulated server."""
 
     def __init__(self, server: Server, *arguments: Any, **options: Any) -> None:
         self._server = server

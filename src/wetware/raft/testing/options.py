@@ -76,7 +76,10 @@ class Options:
 
     @classmethod
     def drawn(cls, rng: random.Random) -> Options:
-        """Return random settings. Half keep the core's defaults, since those are what users run."""
+        """Return random settings.
+
+        Half of the results use the core's default settings, because users run with those defaults.
+        """
         usual = rng.random() < 0.5
         check_quorum = usual or rng.random() < 0.6
         lease = check_quorum and rng.random() < 0.4

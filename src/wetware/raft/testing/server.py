@@ -43,7 +43,7 @@ _ENTRY_BYTES = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Settings(MemberOptions):
-    """A member's options, with the core's settings taken from the run's."""
+    """A member's options, in which the core's settings come from the simulation's options."""
 
     run: Options
 
@@ -52,7 +52,7 @@ class _Settings(MemberOptions):
 
 
 class Server:
-    """A past, current or future member.
+    """A simulated server for a past, current or future member of the group.
 
     Args:
         world: the simulation.
@@ -175,7 +175,7 @@ class Server:
         )
 
     def crash(self, *, power: bool) -> None:
-        """End the process; with a power failure the disk forgets what was not synced."""
+        """End the process. With `power`, simulate a power failure, in which unsynced writes are lost."""
         self.world.note(f"n{self.id} {'loses power' if power else 'is killed'}")
         self.world.count["power failures" if power else "kills"] += 1
         if self.log is not None:
@@ -197,7 +197,7 @@ class Server:
         self.world.at(self.world.below(2000) + 200, self.restart)
 
     def restart(self) -> None:
-        """Start the process again, unless it runs or must stay down."""
+        """Restart the process, unless it is already running or must stay down."""
         if not (self.up or self.lost or self.retired):
             self.start()
 
@@ -206,7 +206,10 @@ class Server:
         self.paused = True
 
     def resume(self) -> None:
-        """Resume the process, first delivering the overdue ticks as `Running` counts them."""
+        """Resume the paused process.
+
+        The missed ticks are delivered first, and are counted in the same way as in `MemberRuntime`.
+        """
         if not self.paused:
             return
         self.paused = False
@@ -221,7 +224,7 @@ class Server:
             event()
 
     def _can_run_now(self, life: int, event: Callable[[], object]) -> bool:
-        """Return whether an event for this incarnation of the process can run now.
+        """Return whether an event can run now. `life` is the process incarnation that the event is for.
 
         While the process is paused, the event is deferred.
         """
@@ -233,7 +236,7 @@ class Server:
         return True
 
     def _run_guarded(self, work: Callable[[ObservedMember], object]) -> None:
-        """Run work on the member. A disk failure or a crash during it ends the process."""
+        """Call `work` with the member. A disk failure or a crash during the call ends the process."""
         member, world = self.member, self.world
         if member is None:
             return
@@ -336,13 +339,13 @@ class Server:
     # its process
 
     def schedule_turn(self) -> None:
-        """Schedule a turn, in which the member handles all events up to then."""
+        """Schedule a simulated event loop iteration, in which the member handles all events so far."""
         if not self._scheduled and self.member is not None:
             self._scheduled = True
             self.world.at(self.world.below(20), self._turn, self.life)
 
     def _turn(self, life: int) -> bool | None:
-        """Run one turn. Return True if there was nothing to do."""
+        """Run one simulated event loop iteration. Return True if there was nothing to do."""
         if not self._scheduled:
             return True
         if self._can_run_now(life, lambda: self._turn(life)):
@@ -394,7 +397,10 @@ class Server:
     # writing
 
     def _write_next(self, member: ObservedMember) -> bool:
-        """Start the next write if none is in progress. Return whether one has already finished."""
+        """Start the next log write if no write is in progress.
+
+        Return whether a write has already finished.
+        """
         while not self._writing and (job := member.next_write()) is not None:
             if not job.light:
                 if self._threaded:
@@ -407,7 +413,7 @@ class Server:
         return False
 
     def _write(self, life: int, job: WriteJob) -> None:
-        """Perform a write as the thread would. The member is notified later."""
+        """Perform a write job as the log's writer thread would. The member is notified later."""
         if self._can_run_now(life, lambda: self._write(life, job)):
             self._run_guarded(lambda _: job.run())
             self.world.at(self.world.below(10) + 1, self._on_write_done, life, job)
@@ -444,7 +450,11 @@ class Server:
     # checks
 
     def check_commit(self) -> None:
-        """Check the core's commit index, before the membership that it was counted with changes."""
+        """Check the core's commit index against the safety properties.
+
+        Call this before the membership changes, because the commit's quorum was counted in the current
+        membership.
+        """
         node, invariants = self.node, self.world.invariants
         if node is None:
             return

@@ -212,9 +212,10 @@ class Simulation:
             self.at(self.below(2000), self._retire, node_id, index)
 
     def _retire(self, node_id: int, index: int) -> None:
-        """Shut down a removed node, once the remaining members can elect a leader without it.
+        """Shut down a removed node once the remaining members can elect a leader without it.
 
-        That is when a majority of them know that it was removed. Until then they may need its vote.
+        Until a majority of the remaining members knows about the removal, they may still need the removed
+        node's vote.
         """
         if any(node_id in group for group in self.membership[:3]):
             return  # it was added again
@@ -232,7 +233,7 @@ class Simulation:
     def send(self, server: Server, peer: int, messages: Sequence[Message], batch: bytes) -> None:
         """Deliver a batch that a node sends.
 
-        If it is lost, the sender may be notified, as by a broken connection.
+        If the batch is lost, the sender may be notified, as it would be by a broken connection.
         """
         delays = self.network.delays()
         for delay in delays:
@@ -288,9 +289,9 @@ class Simulation:
         sender.snapshot_sent(life, peer, ok=ok)
 
     def ask(self, node_id: int, request: Request) -> None:
-        """Deliver a client's request.
+        """Deliver a client's request to a node.
 
-        Clients reach every node, and a node that is down does not hear them.
+        Clients can reach every node, but a node that is down does not receive the request.
         """
         if not self.chance(self.network.loss):
             self.at(1 + self.below(20), self._request_arrives, node_id, request)

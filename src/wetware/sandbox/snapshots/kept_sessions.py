@@ -159,7 +159,9 @@ class KeptSessions:
     def put(
         self, cid: BlobCid, name: str = "", expires: float = 0.0, *, new: bool = False, forked: bool = False
     ) -> None:
-        """Name a session whose blob is in the store, releasing the session that had the name before.
+        """Give a name to a session whose blob is in the store.
+
+        If another session had that name, the other session is released.
 
         Args:
             cid: The CID of the blob.

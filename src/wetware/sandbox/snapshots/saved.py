@@ -71,13 +71,13 @@ class Sessions(Protocol):
         """
 
     async def program(self, saved: SavedSession, limits: Limits) -> Any:
-        """Return a program, for `spawn`, whose processes resume from a session.
+        """Return a program that can be passed to `spawn` to resume a saved session.
 
         Raises `LimitError` if the session does not fit within the limits.
         """
 
     async def rest(self, process: Any, request_rest: Coroutine[Any, Any, None]) -> Any:
-        """Capture an interpreter's process the next time it is idle, for `taken`.
+        """Capture an interpreter's process the next time it is idle. Pass the result to `taken`.
 
         Args:
             process: The process, which continues afterwards.
@@ -89,7 +89,7 @@ class Sessions(Protocol):
         """
 
     async def taken(self, rested: Any, limits: Limits) -> SavedSession:
-        """Turn a captured process into a snapshot, which is not stored yet."""
+        """Turn a process that `rest` captured into a snapshot. This does not store the snapshot."""
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0

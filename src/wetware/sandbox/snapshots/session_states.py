@@ -34,9 +34,9 @@ class SessionStates:
         self._store = store
 
     async def at_rest(self, process: Any) -> State_Server:
-        """Return a `State` capability for the snapshot that is taken when the process is next idle.
+        """Return a `State` capability for a snapshot that will be taken when the process is next idle.
 
-        The process's spawner must then ask the interpreter to prepare for the snapshot.
+        After this call, the process's spawner must ask the interpreter to prepare for the snapshot.
         """
         ready = asyncio.Event()
 

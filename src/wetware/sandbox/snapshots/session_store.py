@@ -170,8 +170,9 @@ class SessionStore:
     async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
         """Store an account's session until the key-value store refers to it (`kv/named_blobs.py`).
 
-        It shares pages with other offered sessions (`shared_pages.py`). A session that replaces the one with
-        the CID `previous` does not count as an addition: the account's quota only bounds its growth.
+        Sessions that are stored this way share identical memory pages (`shared_pages.py`). If the session
+        replaces the session with the CID `previous`, the account's quota limits only how much larger the new
+        session is.
 
         See `keep` for errors.
         """
@@ -185,7 +186,7 @@ class SessionStore:
         return (await self._put(saved, pin, account)).cid
 
     async def release(self, cid: BlobCid, account: str) -> None:
-        """Release an account's offered session once the key-value store no longer refers to it."""
+        """Release a session that `offer` stored, once the key-value store no longer refers to it."""
         store = (await self._blobs.opened()).store
 
         def is_offer(hold: Hold) -> bool:
@@ -202,9 +203,9 @@ class SessionStore:
     async def _put(
         self, saved: SavedSession, pin: Callable[[BlobCid], None], shares: str | None = None
     ) -> LoadedSession:
-        """Add a session's blob to the node's blob store, and pin it.
+        """Add a session's blob to the node's blob store, and pin the blob.
 
-        `shares` is the account with whose sessions it may share pages.
+        The blob may share memory pages with other sessions of the account `shares`.
         """
         assert isinstance(saved, LoadedSession)  # it was captured on this node
         if saved.blob is None:
@@ -263,7 +264,7 @@ class SessionStore:
         return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
 
     def _runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
-        """Return the page runs that turn the interpreter's base image into `image`."""
+        """Return the page ranges in which `image` differs from the interpreter's base image."""
         if image.file is interpreter.file:
             return image.runs
         below = self._imported.get(image.file)

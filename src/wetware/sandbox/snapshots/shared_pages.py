@@ -47,7 +47,7 @@ class SharedPages:
         self._lock = threading.Lock()
 
     def shared(self, runs: list[Run], account: str) -> list[Run]:
-        """Return equivalent runs that reuse the pages which the account has already stored."""
+        """Return page ranges with the same content as `runs`, reusing pages that the account has stored."""
         if not runs or sum(run.size for run in runs) > MAX_SESSION_BYTES:
             return runs
         with self._lock:
@@ -87,7 +87,7 @@ def _pages(runs: Iterable[Run]) -> Iterator[tuple[int, bytes, bytes]]:
 
 
 def _add(runs: list[Run], page: Run) -> None:
-    """Append a page, extending the last run if the two are contiguous."""
+    """Append a page to `runs`, extending the last range if the page directly follows it."""
     if runs:
         last = runs[-1]
         if last.end == page.begin and last.file is page.file and last.offset + last.size == page.offset:

@@ -35,10 +35,11 @@ def byte_count(text: bytes) -> int:
 
 
 def writer(name: str, source: str, target: str) -> str:
-    """Return a WAT function that encodes bytes as text, and returns the text's length.
+    """Return the source of a WAT function that encodes bytes as text and returns the text's length.
 
-    Its parameters are the addresses of the text and the bytes, and the number of bytes. `source` and `target`
-    name the memories of the bytes and the text. It may overwrite up to 32 bytes after the text.
+    The function's parameters are the text's address, the bytes' address, and the number of bytes. `source`
+    names the memory of the bytes, and `target` the memory of the text. The function may overwrite up to 32
+    bytes after the text.
     """
     table = " ".join(str(digit) for digit in b"0123456789abcdef")
     first = " ".join(f"{i} {i + 16}" for i in range(8))
@@ -93,11 +94,11 @@ def writer(name: str, source: str, target: str) -> str:
 
 
 def reader(name: str, source: str, target: str) -> str:
-    """Return WAT functions that decode a text into bytes.
+    """Return the source of two WAT functions that decode text into bytes.
 
-    The parameters of `$name` are the addresses of the bytes and the text, the text's length, and the number
-    of bytes, which `${name}_size` computes from the text's address and length. It may read up to 32 bytes
-    after the text.
+    `${name}_size` takes the text's address and length, and returns the number of bytes. `$name` takes the
+    bytes' address, the text's address, the text's length, and the number of bytes. Decoding may read up to 32
+    bytes after the text.
     """
 
     def digits(at: int) -> str:

@@ -32,7 +32,7 @@ WRAPPED: Final = {**_ON_ONE_DESCRIPTOR, "poll": 3, "select": 5, "close": 1}
 
 
 def imports() -> str:
-    """Return the imports of the functions that are wrapped."""
+    """Return the WAT imports of the libc functions that are wrapped."""
     return "\n".join(
         f'(import "env" "{name}" (func ${name} (param{" i32" * count}) (result i32)))'
         for name, count in WRAPPED.items()
@@ -48,7 +48,10 @@ def _wrapper(name: str, before: str, after: str) -> str:
 
 
 def functions(table_offset: int) -> str:
-    """Return the wrappers. The table is at `table_offset` in the record that all threads share."""
+    """Return the WAT source of the wrapper functions.
+
+    `table_offset` is the offset of the wrappers' descriptor table in the record that all threads share.
+    """
     one = [
         _wrapper(
             name, "(call $hold (local.get 0) (i32.const 1))", "(call $hold (local.get 0) (i32.const -1))"

@@ -90,16 +90,17 @@ class _Definitions(IndexSpaces):
         super()._define(sort, core, alias)
 
     def item(self, sort: int, index: int) -> Alias | Lowered | None:
-        """Return a core definition's origin: an instance's export, a lowered function, or None."""
+        """Return where a core definition comes from: an instance's export, a lowered function, or None."""
         if sort == CORE_FUNCTION:
             return self.core_functions[index]
         return (self.core_tables, self.core_memories, self.core_globals)[sort - 1][index]
 
 
 def fuse(source: bytes, shared: Shared | None = None, gil: GilLayout | None = None) -> bytes:
-    """Merge a component's linked core modules. Return it unchanged if that is not possible.
+    """Merge a component's linked core modules into one module.
 
-    `shared` is filled in for modules that are linked later. With `gil`, an interpreter gets threads.
+    The component is returned unchanged if merging is not possible. `shared` is filled with the addresses that
+    later-linked modules need. If `gil` is given, thread support is added to the Python interpreter.
     """
     try:
         return _ComponentMerger(view_of(source), shared, gil).run()
@@ -320,9 +321,9 @@ class _ComponentMerger:
         self.out += section(ALIAS, b"\1\0" + bytes([sort]) + b"\1" + leb(instance) + name_bytes(name))
 
     def _canon(self, raw: bytes, wanted: set[tuple[int, int]] | None = None) -> bytes:
-        """Return a definition with its indices renumbered.
+        """Return a canonical definition with its indices renumbered.
 
-        If `wanted` is given, only add the old indices to it.
+        If `wanted` is given, this only adds the definition's old indices to `wanted`.
         """
 
         def new(sort: int, index: int) -> bytes:

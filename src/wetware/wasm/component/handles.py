@@ -67,13 +67,19 @@ class Handles:
         return number
 
     def add_numbered(self, resource: Any, kind: int) -> int:
-        """Like `add`, for a number that the guest receives directly. `kind` is its resource type."""
+        """Like `add`, for a resource that the guest receives as a plain number.
+
+        `kind` is the resource type.
+        """
         number = self.add(resource)
         self._types[number] = kind
         return number
 
     def checked(self, number: Any, kind: int) -> Any:
-        """Return the object for a number from the guest. Raises `EndOfProcess` unless it has this type."""
+        """Return the object for a resource number from the guest.
+
+        Raises `EndOfProcess` unless the object has the resource type `kind`.
+        """
         if type(number) is not int or self._types.get(number) != kind:
             raise EndOfProcess(
                 Trapped("the program used a handle that is unknown, closed or of another type")
@@ -100,7 +106,10 @@ class Handles:
         return iter(self._objects.values())
 
     def drop(self, number: int) -> None:
-        """Record that the guest has dropped a resource. Runs on the guest's stack (invariant 3)."""
+        """Record that the guest has dropped a resource.
+
+        This runs on the guest's stack (invariant 3 in the module docstring).
+        """
         self._dropped.append(number)
 
     def __len__(self) -> int:

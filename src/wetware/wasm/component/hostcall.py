@@ -36,7 +36,7 @@ __all__ = ["BLOCKED", "ComponentFunction", "HandleParameters", "QuickFunction", 
 
 
 class _Blocked:
-    """The type of `BLOCKED`, the result of an attempt that must be retried."""
+    """The type of `BLOCKED`, which a host function returns if it cannot complete yet and must be retried."""
 
 
 BLOCKED: Final = _Blocked()
@@ -80,7 +80,7 @@ class ComponentFunction:
         self._callbacks: dict[HandleParameters, Any] = {}
 
     def define(self, instance: int, name: bytes, numbered: HandleParameters = ()) -> None:
-        """Add the function to an instance of a linker, which must not outlive this object.
+        """Define the function in a linker instance. The linker must not outlive this object.
 
         `numbered` lists the handles that the component passes as plain numbers.
         """
@@ -163,7 +163,7 @@ class ComponentFunction:
 
 
 class QuickFunction:
-    """A host function that takes no arguments and returns a number.
+    """A faster kind of host function, which takes no arguments and returns a number.
 
     Args:
         number: Computes the number, given the caller. If it raises, the guest receives 0.
@@ -192,7 +192,7 @@ class QuickFunction:
         self._callback = capi.COMPONENT_QUICK_CALLBACK(callback)
 
     def define(self, instance: int, name: bytes, _numbered: HandleParameters = ()) -> None:
-        """Add the function to an instance of a linker, which must not outlive this object."""
+        """Define the function in a linker instance. The linker must not outlive this object."""
         callback = ctypes.cast(self._callback, ctypes.c_void_p).value or 0
         capi.check(capi.component_linker_instance_add_func(instance, name, len(name), callback, 0, 0))
 

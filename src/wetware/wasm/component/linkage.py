@@ -96,9 +96,9 @@ def _missing_import_message(name: str, kind: str) -> str:
 
 
 class ComponentLinkage:
-    """The linkers of one engine's components, and the file stores of their processes.
+    """Creates the linkers for one engine's components, and the file stores for their processes.
 
-    `for_files` is the engine of the file stores; by default the same engine.
+    `for_files` is the engine that the file stores use. By default it is the components' engine.
     """
 
     def __init__(self, engine: Engine, for_files: Engine | None = None) -> None:
@@ -119,7 +119,10 @@ class ComponentLinkage:
         return Handles(files.open(fiber, fiber.wasi))
 
     def get_ready(self, fiber: Guest) -> FileStores | None:
-        """Return the file stores, compiled on first use; None for a process without directories."""
+        """Return the factory for file stores, which is compiled on first use.
+
+        Return None if the process has no granted directories.
+        """
         if not fiber.has_files:
             return None
         with self._lock:
@@ -144,11 +147,11 @@ class ComponentLinkage:
         modules: Mapping[str, Module] = MappingProxyType({}),
         numbered: bool = False,
     ) -> int:
-        """Create a linker for a component's imports. The caller must delete it.
+        """Create a linker for a component's imports. The caller must delete the linker.
 
-        `modules` are the core modules that the component imports, by name. With `native`, the linker also has
-        the `NATIVE` interfaces. The engine aborts the OS process if a store without WASI state calls one of
-        those. `numbered` says whether the component passes its handles as numbers.
+        `modules` are the core modules that the component imports, by name. `numbered` says whether the
+        component passes its handles as numbers. With `native`, the linker also has the `NATIVE` interfaces.
+        The engine aborts the OS process if a store without WASI state calls a `NATIVE` interface.
         """
         linker = capi.component_linker_new(self.engine.address)
         if native:

@@ -44,7 +44,9 @@ _RESOURCE_DROP: Final = 3
 
 
 def number_handles(component: bytes) -> bytes:
-    """Return the component with numbers for handles. It must import `THREADS_INTERFACE`.
+    """Rewrite a component to pass resource handles as plain numbers.
+
+    The component must import `THREADS_INTERFACE`.
 
     Raises:
         BrokenError: The host would not check a handle that the component passes.
@@ -129,7 +131,10 @@ def _canonical_definition(cursor: Cursor, drop: bytes) -> bytes:
 
 
 def _check_parameters(spaces: IndexSpaces) -> None:
-    """Raise `BrokenError` unless the host's table has exactly the handles that its functions take."""
+    """Check that the host knows exactly which parameters of the imported functions are handles.
+
+    Raises `BrokenError` if the component's types differ from `handle_parameters`.
+    """
     types = {}
     for first, place in spaces.type_sections.items():
         cursor = Cursor(spaces.data, place.start, place.end)

@@ -40,9 +40,10 @@ _SOCKETS: Final = "wasi:sockets/tcp"
 
 
 class Call:
-    """A call of an exported function, with the memory for its handle, its arguments and its result.
+    """A call of an exported function.
 
-    `returns` says whether the function has a result.
+    This object owns the memory for the function's handle, the arguments and the result. `returns` says
+    whether the function has a result.
     """
 
     __slots__ = ("_function", "arguments", "count", "result", "returns")
@@ -137,7 +138,10 @@ class InstanceProgram(Program):
         return False
 
     def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
-        """Return the reason for an abnormal exit: the limit that refused memory or a file, if any."""
+        """Return the exit reason for an abnormal exit.
+
+        If a limit refused the process memory or a file, that limit is reported instead of `reason`.
+        """
         files = fiber.handles.files if fiber.handles is not None else None
         if not fiber.refused_memory and files is not None and files.refused:
             return Limit("descriptors", None, fiber.limits.descriptors, str(reason))

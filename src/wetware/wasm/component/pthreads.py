@@ -125,7 +125,7 @@ def _imports() -> str:
 
 
 def _switching(state_offset: int) -> str:
-    """Return the globals, and the functions that the wrappers of host calls need."""
+    """Return the WAT globals and functions that the host call wrappers need for switching threads."""
     return f"""
     (global $shared (mut i32) (i32.const 0))  ;; 0 until this process creates a thread
     (global $self (mut i32) (i32.const 0))    ;; 0 in the main thread
@@ -150,7 +150,7 @@ def _switching(state_offset: int) -> str:
 
 
 def _lifecycle(gil: GilLayout) -> str:
-    """Return the functions that create, run, identify and join threads."""
+    """Return the WAT functions that create, run, identify and join threads."""
     key = (
         f"(i32.add (global.get $self) (i32.shl (i32.and (local.get 0) (i32.const {_MAX_KEYS - 1}))"
         " (i32.const 2)))"
@@ -248,7 +248,7 @@ def _lifecycle(gil: GilLayout) -> str:
 
 
 def _synchronization(gil: GilLayout) -> str:
-    """Return the functions of mutexes and condition variables."""
+    """Return the WAT functions that implement mutexes and condition variables."""
     return f"""
     (func $is_in_gil (param i32) (result i32)
       (i32.lt_u (i32.sub (local.get 0) (i32.const {gil.address})) (i32.const {_GIL_BYTES})))
@@ -326,7 +326,7 @@ def _synchronization(gil: GilLayout) -> str:
 
 
 class _HostImport(NamedTuple):
-    """A host function, as a part imports it."""
+    """A host function that one of the merged modules imports."""
 
     module: str
     name: str
@@ -338,7 +338,10 @@ class _HostImport(NamedTuple):
 
 
 def _host_wrapper(number: int, function: _HostImport) -> str:
-    """Return the wrapper of a host function (invariants 1 to 3)."""
+    """Return a WAT wrapper that restores the thread's state after a call to a host function.
+
+    See invariants 1 to 3 in the module docstring.
+    """
     call = f"(call $host{number} {' '.join(f'(local.get {at})' for at in range(len(function.kind.params)))})"
     label = f"${function.name}" if function.module == THREADS_INTERFACE else ""
     release = acquire = ""
@@ -358,7 +361,10 @@ def _host_wrapper(number: int, function: _HostImport) -> str:
 
 
 def _allocator_wrapper(number: int) -> str:
-    """Return the wrapper of an allocator that the engine calls (invariant 2)."""
+    """Return a WAT wrapper that updates the thread's memory size when the engine calls an allocator.
+
+    See invariant 2 in the module docstring.
+    """
     return f"""(func (export "ww:allocator{number}") (param i32 i32 i32 i32) (result i32)
       (if (global.get $shared) (then (call $catch_up)))
       (call $allocator{number} (local.get 0) (local.get 1) (local.get 2) (local.get 3)))"""
@@ -369,7 +375,7 @@ def _wrapper_name(number: int) -> str:
 
 
 def _state_offset(python: Buffer) -> int:
-    """Return the offset of the current thread state's variable in the data of CPython's library."""
+    """Return the offset of the variable that holds the current thread state, within CPython's data."""
     part = Part(python, lambda _module, _name: Item(-1, 0))
     part.read()
     start, end = part.bodies[part.exports[_STATE_GETTER][1] - len(part.import_types)]
@@ -385,7 +391,7 @@ def _state_offset(python: Buffer) -> int:
 
 
 def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> None:
-    """Append the module of threads to an interpreter's parts, and route their calls through it.
+    """Add the pthreads module to an interpreter's modules, and route their calls through that module.
 
     Args:
         parts: The modules to merge, which include the corrections of libc.

@@ -210,7 +210,7 @@ FORMS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class _Call:
-    """A slot in a shim table, with the fast form that replaces the core function `old` in it."""
+    """One call to rewrite: the shim table slot that holds the core function `old`, and its fast variant."""
 
     table: int
     slot: int
@@ -264,7 +264,7 @@ class _ComponentRewriter:
         return found
 
     def _only_fills_table(self, instance: CoreInstance, bundle: CoreInstance) -> bool:
-        """Return whether an instance's module does nothing but put a bundle's functions into a table."""
+        """Return whether an instance's module only puts the functions of an export bundle into a table."""
         place = None if instance.module is None else self.spaces.modules[instance.module]
         if place is None:
             return False

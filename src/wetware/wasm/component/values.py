@@ -167,7 +167,10 @@ class Parameters(NamedTuple):
     kinds: tuple[str, ...]
 
     def decoder(self, *, numbered: bool) -> Decoder:
-        """Return the decoder. With `numbered`, a resource is a number, and is left as that."""
+        """Return a function that decodes the arguments.
+
+        With `numbered`, resources are passed as plain numbers, which the function returns unchanged.
+        """
         kinds = ["u32" if numbered and kind == "resource" else kind for kind in self.kinds]
         layout = struct.Struct("<" + "".join([_PARAMETERS[kind][1].format[1:] for kind in kinds]))
         tags = bytes([_PARAMETERS[kind][0] for kind in kinds])
@@ -252,7 +255,10 @@ def put_text(address: int, value: str) -> None:
 
 
 def encoded_text(value: bytes, _caller: Caller, _context: int) -> bytes:
-    """Encode a string from UTF-8 bytes, which the caller guarantees to be valid (invariant 3)."""
+    """Encode a string from UTF-8 bytes.
+
+    The caller must guarantee that the bytes are valid UTF-8 (invariant 3 in the module docstring).
+    """
     return _VECTOR.pack(_STRING, *_bytes_vector(value))
 
 
@@ -274,7 +280,7 @@ _CHUNK_BYTES: Final = 64 * 1024
 
 
 def byte_list(value: bytes, _caller: Caller, _context: int) -> bytes:
-    """Encode a `list<u8>` in chunks, because each byte takes 32 bytes in the engine's form."""
+    """Encode a `list<u8>`. The work is done in chunks, because the engine uses 32 bytes for each element."""
     vector = capi.ByteVec()
     capi.component_vallist_new_uninit(ctypes.addressof(vector), len(value))
     for begin in range(0, len(value), _CHUNK_BYTES):
@@ -287,7 +293,7 @@ def byte_list(value: bytes, _caller: Caller, _context: int) -> bytes:
 
 
 def list_of(shape: Shape) -> Shape:
-    """Return the shape of a list."""
+    """Return the encoder for a list whose elements are encoded by `shape`."""
 
     def encode(values: Collection[Any], caller: Caller, context: int) -> bytes:
         content = b"".join([shape(value, caller, context) for value in values])
@@ -297,7 +303,7 @@ def list_of(shape: Shape) -> Shape:
 
 
 def tuple_of(*shapes: Shape) -> Shape:
-    """Return the shape of a tuple, with one value for each shape."""
+    """Return the encoder for a tuple, given one encoder for each element."""
 
     def encode(values: Sequence[Any], caller: Caller, context: int) -> bytes:
         content = b"".join(
@@ -309,7 +315,7 @@ def tuple_of(*shapes: Shape) -> Shape:
 
 
 def words(count: int) -> Shape:
-    """Return the shape of a tuple of `count` 64-bit integers."""
+    """Return the encoder for a tuple of `count` 64-bit integers."""
     layout, kinds = struct.Struct("<" + "8xQ16x" * count), bytes([_U64]) * count
 
     def encode(values: Sequence[int], _caller: Caller, _context: int) -> bytes:
@@ -321,7 +327,7 @@ def words(count: int) -> Shape:
 
 
 def record(**fields: Shape) -> Shape:
-    """Return the shape of a record, whose values are given as a sequence in field order."""
+    """Return the encoder for a record. The encoder takes the values as a sequence in field order."""
     names = [name.replace("_", "-").encode() for name in fields]
     shapes = list(fields.values())
 
@@ -350,7 +356,7 @@ def _boxed(content: bytes) -> int:
 
 
 def option(shape: Shape) -> Shape:
-    """Return the shape of an option, in which None is the empty case."""
+    """Return the encoder for an option. The encoder treats None as the empty case."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
         return _POINTER.pack(_OPTION, 0 if value is None else _boxed(shape(value, caller, context)))
@@ -359,7 +365,7 @@ def option(shape: Shape) -> Shape:
 
 
 def result(ok: Shape | None, error: Shape | None) -> Shape:
-    """Return the shape of a result type. Its values are `(is_ok, value_or_error)` pairs."""
+    """Return the encoder for a result type. The encoder takes an `(is_ok, value_or_error)` pair."""
 
     def encode(value: tuple[bool, Any], caller: Caller, context: int) -> bytes:
         is_ok, inner = value
@@ -371,7 +377,7 @@ def result(ok: Shape | None, error: Shape | None) -> Shape:
 
 
 def variant(**cases: Shape | None) -> Shape:
-    """Return the shape of a variant, given as (case name, value)."""
+    """Return the encoder for a variant. The encoder takes a `(case name, value)` pair."""
     shapes = {name.replace("_", "-"): shape for name, shape in cases.items()}
 
     def encode(value: tuple[str, Any], caller: Caller, context: int) -> bytes:
@@ -384,7 +390,7 @@ def variant(**cases: Shape | None) -> Shape:
 
 
 def own(resource: int) -> Shape:
-    """Return a shape that passes a host object to the guest as a new owned resource of the given type."""
+    """Return an encoder that passes a host object to the guest as a new owned resource of this type."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:
         if caller.handles.numbered:

@@ -23,7 +23,7 @@ _CHUNK_BYTES: Final = 64 * 1024
 
 
 class ChannelSocket:
-    """Relays bytes between the guest's ends of a channel and its worker.
+    """Relays bytes between a channel on the node and the worker process that runs the channel's guest.
 
     Args:
         connection: The socket to the worker.

@@ -68,7 +68,7 @@ def confine(task: Task, make_threads: Callable[[], object] = lambda: None) -> No
 
 
 def _set_rlimits(task: Task) -> None:
-    """Set kernel resource limits as a backstop to those of the engine and the node."""
+    """Set kernel resource limits, as a backstop for the limits that the engine and the node enforce."""
     limits = task.limits
     wanted = {resource.RLIMIT_CORE: 0}
     if limits.memory < _MAX_RLIMIT:

@@ -207,7 +207,10 @@ class IsolatedGuest:
         return max(self._reported_output_bytes, 0 if self._server is None else self._server.written)
 
     def held(self) -> int:
-        """Return the guest's reported memory size, or the worker's measured growth if that is larger."""
+        """Return the guest's memory use in bytes.
+
+        This is the larger of the size that the worker reported and the measured growth of the worker process.
+        """
         if self.worker is not None:
             self.size = max(self.size, self.worker.resident() - self._resident_before - MEMORY_SLACK_BYTES)
         return self.size
@@ -253,7 +256,7 @@ class IsolatedGuest:
             self._watch_cpu(self.limits.cpu)
 
     def _relay_channel(self, channel: Channel, files: list[int], passed: list[socket.socket]) -> None:
-        """Relay a channel over a socket, whose other end is sent with the task."""
+        """Relay a channel over a socket pair. The worker receives the other socket with its task."""
         own, other = socket.socketpair()
         other.setblocking(False)
         self._relays.append(ChannelSocket(own, channel, self._finish))
@@ -261,7 +264,10 @@ class IsolatedGuest:
         passed.append(other)
 
     def _task(self, passed: list[socket.socket]) -> tuple[Task, list[int]]:
-        """Return the task and its descriptors. `passed` collects the sockets to close after sending."""
+        """Return the task for the worker, and the descriptors to send with it.
+
+        The sockets that must be closed after sending are added to `passed`.
+        """
         program, wasi = self.program, self.wasi
         files = list(self._code.files)
         channel = application = None
@@ -298,8 +304,8 @@ class IsolatedGuest:
     def _watch_cpu(self, allowed: float) -> None:
         """End the guest if its CPU time is used up, or else schedule the next check.
 
-        A single thread cannot use CPU time faster than real time, so the check is delayed by the remaining
-        CPU time.
+        A single thread cannot use CPU time faster than real time, so the next check is due only when the
+        remaining CPU time could have run out.
         """
         left = allowed - self.cpu_ns / 1e9
         if left < 0:
@@ -400,7 +406,7 @@ class IsolatedGuest:
             self._finish()
 
     def _finish(self) -> None:
-        """Report the exit, once its reason is known and the channels have delivered the guest's bytes."""
+        """Report the guest's exit, once the exit reason is known and all its channel data is delivered."""
         reason = self.ending or self._reported_reason
         if reason is None or self._ended is None:
             return

@@ -31,11 +31,14 @@ class Pollable(Protocol):
     """An object that the watch thread polls."""
 
     def show(self, *, last: bool = False) -> bool:
-        """Flush new output, and return True if there was any activity. `last` is set before sleeping."""
+        """Flush new output, and return True if there was any activity.
+
+        `last` is true for the final poll before the watch thread goes to sleep.
+        """
 
 
 class GuestWatch:
-    """The watch thread.
+    """A thread in the worker that periodically polls the objects that are passed to `start_watching`.
 
     Attributes:
         lock: Held while buffered output is flushed, so that two threads do not write the same bytes.
@@ -84,7 +87,7 @@ class Slices:
         self.lock = watch.lock
 
     def start_watching(self, _output: object = None) -> None:
-        """Make the watch start ending the guest's slices."""
+        """Make the watch thread start preempting the guest."""
         self._is_computing = True
         self._watch.start_watching(self)
 
@@ -99,7 +102,7 @@ class Slices:
         self._is_computing = False
 
     def show(self, *, last: bool = False) -> bool:
-        """End the current slice if the guest is computing. Return True if it is computing."""
+        """End the guest's current time slice if the guest is computing, and return True in that case."""
         if self._is_computing:
             self._fiber.program.engine.tick()
             if last:
@@ -108,10 +111,10 @@ class Slices:
 
 
 class Signals(Slices):
-    """Interrupts a guest whose native code has no epochs, by signalling it when the node sends data.
+    """Interrupts a guest that cannot be preempted, by signalling the guest when the node sends data.
 
-    The guest's signal handler then asks the host whether the data is an interrupt request
-    (`guest/interruption.py`).
+    This is for native code that was compiled without epoch checks. The guest's signal handler asks the host
+    whether the data is an interrupt request (`guest/interruption.py`).
 
     Args:
         news: The descriptor that becomes readable when the node sends data.
@@ -124,13 +127,16 @@ class Signals(Slices):
         self._poller.register(news, select.POLLIN)
 
     def begin(self) -> None:
-        """Like `Slices.begin`. If stdin has data, the guest is signalled until it has read it."""
+        """Record that the guest has started computing. The guest is signalled while stdin has unread data."""
         fiber = self._fiber
         self._stdin_ready = fiber.interrupt is not None and fiber.inputs[0].available(fiber) is not None
         super().begin()
 
     def end(self) -> None:
-        """Like `Slices.end`. No signal may be written after this, because the memory may be freed."""
+        """Record that the guest has stopped computing.
+
+        No signal may be written to the guest's memory after this call, because the memory may be freed.
+        """
         with self.lock:
             super().end()
 

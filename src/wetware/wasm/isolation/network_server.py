@@ -89,7 +89,7 @@ class NetworkServer:
             self._close_if_drained(number)
 
     def _close_if_drained(self, number: int) -> None:
-        """End a connection once the guest has closed its socket and all its bytes have arrived."""
+        """Close a connection if the guest has closed its socket and all of the guest's bytes have arrived."""
         connecting, carrier = self._open[number]
         if carrier.over and number in self._hung_up:
             del self._open[number]

@@ -36,7 +36,7 @@ __all__ = ["ComponentRecipe", "CoreRecipe", "Engines", "PythonRecipe", "Recipe",
 
 
 class Engines:
-    """A worker's engines, which are created before the fork if that is known to pay off."""
+    """A worker's wasmtime engines. They are created before the fork when that is known to save time."""
 
     def __init__(self, *, interpreted: bool) -> None:
         from wetware.wasm.linkage import Linkage
@@ -53,7 +53,8 @@ class Engines:
     def interpreters(self, *, worker: bool, command: bool) -> ComponentLinkage:
         """Return the linkage for Python interpreters, whose memories start from an image.
 
-        With `worker`, it runs code compiled for workers; otherwise the node's code, as `components` does.
+        With `worker`, the linkage runs native code that was compiled for workers. Otherwise it runs the
+        native code that the node compiled for itself.
         """
         from wetware.wasm.component.linkage import ComponentLinkage
         from wetware.wasm.image_memory import ImageMemories
@@ -80,7 +81,7 @@ class Engines:
 
 @dataclass(frozen=True, slots=True)
 class CoreRecipe:
-    """The recipe for a core module.
+    """The information that a worker needs to rebuild a core module's program from native code.
 
     Attributes:
         needs: The module's imports and declarations.
@@ -100,7 +101,7 @@ class CoreRecipe:
 
 @dataclass(frozen=True, slots=True)
 class ComponentRecipe:
-    """The recipe for a component.
+    """The information that a worker needs to rebuild a component's program from native code.
 
     Attributes:
         info: The component's declarations.
@@ -122,7 +123,9 @@ class ComponentRecipe:
 
 @dataclass(frozen=True, slots=True)
 class PythonRecipe:
-    """The recipe for a Python program. The native code is the interpreter's.
+    """The information that a worker needs to rebuild a Python program.
+
+    The native code is that of the Python interpreter.
 
     Attributes:
         interpreter: The interpreter's CID, in binary form.
@@ -170,7 +173,7 @@ class PythonRecipe:
 
 @dataclass(frozen=True, slots=True)
 class ResumedRecipe:
-    """The recipe for a Python program whose processes resume from a snapshot.
+    """The information that a worker needs to rebuild a Python program that resumes from a snapshot.
 
     Attributes:
         python: The program's own recipe.

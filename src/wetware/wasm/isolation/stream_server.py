@@ -111,11 +111,11 @@ class StreamServer:
         self._read(on=True)
 
     def _is_closed(self) -> bool:
-        """Return whether `close` has been called, possibly by a callee."""
+        """Return whether `close` has been called. A callback may have called it in the meantime."""
         return self._closed
 
     def discard(self) -> None:
-        """Drop output that would have to wait, because the guest was killed."""
+        """Drop any output that cannot be written immediately, because the guest was killed."""
         self._discarding = True
         self._handle_messages()
 
@@ -234,7 +234,10 @@ class StreamServer:
         self._read(on=True)
 
     def _handle_message(self, kind: int, content: bytes) -> bool:
-        """Handle one message. Return False if it must wait for a stream, which will call `wake`."""
+        """Handle one message.
+
+        Return False if the message must wait for a stream. The stream calls `wake` when it is ready.
+        """
         if kind == messages.WRITE and content:
             return self._write(content[0], content[1:])
         if kind in {messages.SHOW, messages.CLOSE} and len(content) == 1:

@@ -70,7 +70,10 @@ class Link:
         return bool(self._unsent)
 
     def send(self, kind: int, content: bytes = b"", waker: Waker | None = None) -> bool:
-        """Send a message, at least in part. If that is not possible, return False and wake `waker` later."""
+        """Send a message, and buffer any part that the socket does not accept.
+
+        If an earlier message is still buffered, send nothing, return False, and wake `waker` later.
+        """
         if self._unsent and not self.flush():
             self.waiting = waker or self.waiting
             return False

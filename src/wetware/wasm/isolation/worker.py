@@ -54,7 +54,10 @@ _MAX_DESCRIPTORS: Final = 253
 
 
 class SingleFiberScheduler:
-    """The scheduler for a single fiber. It also stands in for the clock, the event loop and its thread."""
+    """The scheduler of a worker, which runs a single fiber.
+
+    It also provides the fiber with stand-ins for the clock, the event loop and the loop's thread.
+    """
 
     def __init__(self, link: Link) -> None:
         self._link = link
@@ -75,7 +78,7 @@ class SingleFiberScheduler:
         self._wake_at = deadline if self._wake_at is None else min(self._wake_at, deadline)
 
     def cover(self, _fiber: Fiber) -> None:
-        """Apply no limit here: the node accounts for the guest's memory (`IsolatedGuest.held`)."""
+        """Do nothing, because the node enforces the guest's memory limits (`IsolatedGuest.held`)."""
 
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
         callback()

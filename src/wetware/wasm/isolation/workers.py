@@ -102,7 +102,7 @@ class Workers:
 
     # --- workers ---
     def _assign(self) -> None:
-        """Assign a worker to each waiting guest, and request replacements."""
+        """Assign a worker to each waiting guest, and ask the fork server for new spare workers."""
         while self._waiting and self._idle:
             guest = self._waiting.popleft()
             if guest.ending is None:

@@ -37,7 +37,7 @@ _MEMORY, _TABLE = f"env.{MEMORY_BASE}", f"env.{TABLE_BASE}"
 
 
 class _Slots:
-    """Finds the function pointers in a library's data through which CPython calls into it."""
+    """Finds the function pointers in a library's data that CPython uses to call the library."""
 
     def __init__(self, library: SharedLibrary, pointers: dict[int, Pointer]) -> None:
         self._pointers = pointers

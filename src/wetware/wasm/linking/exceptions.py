@@ -119,7 +119,10 @@ def _first_try(cursor: Cursor, finder: GrowthFinder) -> int | None:
 
 
 class _Reader:
-    """Parses a function's control flow. A `try` can be written only once all its clauses are known."""
+    """Parses a function's control flow.
+
+    Parsing is a separate pass, because a `try` can be rewritten only once all its clauses are known.
+    """
 
     def __init__(self, library: SharedLibrary, tags: int, cursor: Cursor, finder: GrowthFinder) -> None:
         self._types, self._tags, self._cursor, self._finder = library.types, tags, cursor, finder
@@ -298,7 +301,7 @@ class _Writer:
             self._out.append(_LOCAL_SET + self._local(block))
 
     def _end_body(self, block: _Block) -> None:
-        """Throw delegated exceptions again, inside the `try` that receives them."""
+        """End the body of a `try` block with code that rethrows the exceptions delegated to the block."""
         if block.is_delegated_to:
             self._branch(_BR, [block])
             self._end()

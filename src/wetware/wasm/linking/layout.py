@@ -63,7 +63,7 @@ class Interpreter:
 
 
 def is_needed(optional: SharedLibrary, interpreter: Interpreter, libraries: Sequence[SharedLibrary]) -> bool:
-    """Return whether any library imports a symbol from `optional` that it would otherwise not find.
+    """Return whether any of `libraries` imports a symbol that only the library `optional` provides.
 
     The first of `libraries` is the support library.
     """
@@ -77,7 +77,9 @@ def is_needed(optional: SharedLibrary, interpreter: Interpreter, libraries: Sequ
 
 @dataclass(slots=True)
 class Layout:
-    """The layout of a set of libraries, of which the first is the support library.
+    """The placement of a set of libraries in the interpreter's memory and table.
+
+    The first library is the support library.
 
     Attributes:
         places: The values of all globals that libraries import, by name.
@@ -168,14 +170,14 @@ class Layout:
         library.tags = []
 
     def _null_pointer(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
-        """Return the global for the address of an undefined symbol, if the symbol is weak."""
+        """Return a global that holds a null address for an undefined symbol, if the symbol is weak."""
         if wanted.name not in library.weak:
             return None
         self.places[_NULL] = 0
         return PLACES, _NULL
 
     def _absent_function(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
-        """Return a function that traps in place of an undefined one, if the symbol is weak."""
+        """Return a trapping stub for an undefined function, if the function's symbol is weak."""
         if wanted.name not in library.weak:
             return None
         key = f"{wanted.name} of {library.name}"

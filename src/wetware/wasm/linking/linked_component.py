@@ -69,7 +69,7 @@ def _support_library(name: str) -> bytes:
 
 @cache
 def linker_digest() -> bytes:
-    """Return a hash of what determines the output of `link`, apart from its arguments."""
+    """Return a hash of everything that affects the output of `link`, other than its arguments."""
     return blake3(_LINKER_VERSION + _support_library(_SUPPORT) + _support_library(_LIBCXX)).digest()
 
 
@@ -101,7 +101,7 @@ def analyse(name: str, content: bytes) -> Analysis:
 def _prepare_libraries(
     interpreter: Interpreter, contents: Mapping[str, bytes], analyses: Mapping[str, Analysis]
 ) -> list[SharedLibrary]:
-    """Parse and rewrite the libraries. Return them after the support libraries that they need."""
+    """Parse and rewrite the libraries. Return a list of the required support libraries, then these ones."""
     libraries = [SharedLibrary.read(_SUPPORT, _support_library(_SUPPORT))]
     libraries += (SharedLibrary.read(name, content) for name, content in contents.items())
     libcxx = SharedLibrary.read(_LIBCXX, _support_library(_LIBCXX))

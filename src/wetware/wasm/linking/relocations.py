@@ -24,9 +24,9 @@ _I32_CONST, _I32_ADD, _I32_SUB, _CALL, _RETURN, _END = 0x41, 0x6A, 0x6B, 0x10, 0
 
 
 class Pointer(NamedTuple):
-    """A symbolic value that is known once the library is placed: a global plus an offset.
+    """An address, given as a global plus an offset, whose value is known once the library is placed.
 
-    `base` is an imported global's module and name, or empty for a plain number.
+    `base` is the module and name of an imported global. It is empty if the value is a plain number.
     """
 
     base: str

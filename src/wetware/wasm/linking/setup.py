@@ -83,7 +83,7 @@ class _OpenerModuleBuilder:
         return f"(call ${label})"
 
     def library(self, number: int, library: SharedLibrary) -> list[tuple[str, int]]:
-        """Add a library. Return the functions that open its modules, with their table slots."""
+        """Add a library. Return the name and table slot of each of its module initialization functions."""
         names = [each.name for each in self.layout.libraries]
         flag = f"(i32.const {self.flags + number})"
         steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.needs(library))]
@@ -140,7 +140,7 @@ def opening_module(layout: Layout) -> tuple[bytes, bytes, int]:
         return place
 
     def named(names: Iterable[tuple[bytes, bytes]]) -> bytes:
-        """Encode entries that start with their names, sorted by name."""
+        """Encode a table of (name, data) entries, sorted by name. Each entry starts with its name."""
         return b"".join(struct.pack("<2I", len(name), put(name)) + rest for name, rest in sorted(names))
 
     libraries = []

@@ -27,7 +27,7 @@ _FILL: Final = b"\xfc\x0b"
 
 
 def begin_without_clearing(library: SharedLibrary) -> None:
-    """Turn the start function into an export, without its zeroing of memory.
+    """Turn a library's start function into an export, and remove the code in it that zeroes memory.
 
     Raises `UnlinkableError`.
     """

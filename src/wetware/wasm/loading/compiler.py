@@ -96,7 +96,10 @@ class Compiler:
         self._processes: CompileProcesses | None = None
 
     def of(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
-        """Return a compiler for Python interpreters, which is exempt from the timeout for programs."""
+        """Return a compiler for Python interpreters.
+
+        The timeout for ordinary programs does not apply to it.
+        """
         seconds, memory_bytes = self._foreign_limits
         longest = max(INTERPRETER_TIMEOUT_SECONDS, seconds or 0.0, self._own_seconds or 0.0)
         return Compiler(
@@ -288,7 +291,10 @@ class Compiler:
 
 
 async def _in_thread(function: Callable[..., _T], *arguments: object) -> _T:
-    """Like `asyncio.to_thread`, but a cancelled call waits for its thread, which uses the engine."""
+    """Like `asyncio.to_thread`, but wait for the thread even if the call is cancelled.
+
+    The thread uses the engine, so it must finish before the engine can be closed.
+    """
     return await uninterrupted(asyncio.to_thread(function, *arguments), _close)
 
 

@@ -107,12 +107,18 @@ FOREIGN: Final = Allowance(
 
 
 def own(seconds: float | None = None) -> Allowance:
-    """Return `OWN`, or a variant with a wall-clock timeout instead of its CPU time limit."""
+    """Return the limits for compiling the node's own programs (`OWN`).
+
+    If `seconds` is given, that wall-clock timeout replaces the CPU time limit.
+    """
     return OWN if seconds is None else replace(OWN, seconds=seconds, cpu_seconds=0)
 
 
 def foreign(seconds: float | None = None, memory_bytes: int | None = None) -> Allowance:
-    """Return `FOREIGN` with another timeout or memory limit. The CPU limit follows the timeout."""
+    """Return the limits for compiling programs from guests and peers (`FOREIGN`).
+
+    The arguments override the timeout and the memory limit. The CPU limit is derived from the timeout.
+    """
     allowance = FOREIGN
     if seconds is not None:
         allowance = replace(allowance, seconds=seconds, cpu_seconds=math.ceil(2 * seconds))
@@ -305,7 +311,10 @@ class _Child:
     async def _request(
         self, bytecode: bytes, output: Path, allowance: Allowance, compiler: str
     ) -> tuple[bool, int, str]:
-        """Send a request. Return whether a reply came, its code (or the exit code), and the message."""
+        """Send a compile request to the child.
+
+        Return whether the child replied, the reply's code (or else the child's exit code), and the message.
+        """
         stdin, stdout = self._process.stdin, self._process.stdout
         if stdin is None or stdout is None:  # pragma: no cover - both were asked for
             raise BrokenError("the compiler process has no pipes")

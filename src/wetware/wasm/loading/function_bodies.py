@@ -17,7 +17,7 @@ __all__ = ["bodies_with"]
 
 
 def bodies_with(pattern: re.Pattern[bytes], data: Buffer, code: Section) -> Iterator[tuple[int, int, int]]:
-    """Find the function bodies in which a byte pattern matches, possibly across instruction boundaries.
+    """Find the function bodies that match a byte pattern. A match may span instruction boundaries.
 
     Yields:
         The offsets of the body's size field, its first instruction, and its end.

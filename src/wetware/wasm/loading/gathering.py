@@ -85,7 +85,10 @@ _WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
 
 @cache
 def _body() -> bytes:
-    """Return the buffering function's code, without the index in its final `fd_write` call."""
+    """Return the code of the buffering function, cut off before the function index of its last call.
+
+    That call goes to `fd_write`, whose index differs between modules.
+    """
     from wetware.wasm.engine import wat_to_wasm
 
     module = wat_to_wasm(_WAT_SOURCE.encode())
@@ -168,7 +171,7 @@ def _calls(data: Buffer, info: ModuleInfo, functions: list[int]) -> list[_Body]:
 
 
 def _index_encodings(number: bytes) -> tuple[bytes, bytes]:
-    """Return both encodings of an index: the shortest, and the five-byte form that linkers patch."""
+    """Return both LEB128 encodings of an index: the shortest, and the five-byte form that linkers patch."""
     return number, bytes([*[byte | 0x80 for byte in number], *[0x80] * (4 - len(number)), 0])
 
 

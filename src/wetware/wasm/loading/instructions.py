@@ -149,10 +149,10 @@ def _patterns() -> _Patterns:
 
 @cache
 def skipping(besides: frozenset[int]) -> re.Pattern[bytes]:
-    """Return the pattern for a run of ordinary instructions, excluding the one-byte opcodes `besides`.
+    """Return a regular expression that matches a sequence of ordinary instructions.
 
-    A run also ends at blocks with a type index, at exception instructions, and at instructions that name
-    segments.
+    The match ends at the one-byte opcodes in `besides`, at blocks with a type index, at exception
+    instructions, and at instructions that refer to segments.
     """
     left_out = besides | {0x06, 0x07, 0x08, 0x09, 0x18, 0x19}
     parts = []
@@ -164,10 +164,11 @@ def skipping(besides: frozenset[int]) -> re.Pattern[bytes]:
 
 
 class GrowthFinder:
-    """Finds the memory and table growth instructions in one module, within a bounded number of steps.
+    """Finds the `memory.grow` and `table.grow` instructions in one module, in a limited number of steps.
 
-    A step is an instruction, or a vector entry in one, that the regular expression cannot skip. Half a
-    million take about a second. CPython's 6 MB of code need 2,400, and a Go program's 1.7 MB need 9,200.
+    One step handles an instruction, or an entry of an instruction's vector, that the regular expression
+    cannot skip. Half a million steps take about a second. CPython's 6 MB of code need 2,400 steps, and a Go
+    program's 1.7 MB need 9,200.
     """
 
     def __init__(self, steps: int = 500_000) -> None:

@@ -105,7 +105,7 @@ class _PendingLoad:
 
 
 class Loader:
-    """The programs of one engine, by CID, by file and by content."""
+    """Loads and caches the programs of one engine. Programs are found by CID, by file or by content."""
 
     def __init__(self, engine: Engine, linkage: Linkage, bytecode: BytecodeCache, compiler: Compiler) -> None:
         self._engine = engine
@@ -308,7 +308,7 @@ class Loader:
         return self._engine.includes(program.engine)
 
     async def load_in(self, runner: Runner, source: bytes) -> Program:
-        """Load a Python program for the interpreter that came with a snapshot.
+        """Load a Python program to run on `runner`, an interpreter that came with a snapshot.
 
         Raises `NotRunnableError`.
         """
@@ -457,7 +457,10 @@ def _stat(path: str) -> os.stat_result:
 
 
 def _identity(path: str, found: os.stat_result) -> tuple[str, int, int, int, int, int]:
-    """Return a key that changes with a file's content, provided that the file was not just modified."""
+    """Return a cache key for a file, based on its metadata.
+
+    The key changes when the content changes, except possibly for a file that was modified moments ago.
+    """
     return path, found.st_mtime_ns, found.st_ctime_ns, found.st_size, found.st_dev, found.st_ino
 
 

@@ -49,7 +49,10 @@ class UnmergeableError(Exception):
 
 
 class Item(NamedTuple):
-    """A reference to a part's export by name. If `part` is -1, it is an external function's number."""
+    """A reference to an export of one of the modules being merged.
+
+    If `part` is -1, `name` is instead the number of an external function.
+    """
 
     part: int
     name: str | int
@@ -57,9 +60,10 @@ class Item(NamedTuple):
 
 @dataclass(slots=True)
 class Shared:
-    """The addresses for modules that are linked to the merged one later (`wasm/linking/`).
+    """The addresses that are needed to link further modules to the merged module (`wasm/linking/`).
 
-    If this is given, the merged module exports its memory, its table, and every function that a part exports.
+    If `merge` is given this object, the merged module exports its memory, its table, and every function that
+    any input module exports.
 
     Attributes:
         pointers: The globals that hold functions' table slots, by function name.
@@ -73,7 +77,10 @@ class Shared:
 
 
 class _Definition(NamedTuple):
-    """The location of a definition: its part, and its index there. Part -1 means an external function."""
+    """The location of a definition: the number of its input module, and its index in that module.
+
+    The number -1 stands for an external function.
+    """
 
     part: int
     number: int
@@ -239,7 +246,7 @@ class _ModuleMerger:
         self.changed: set[int] = set()  # the globals that code modifies
 
     def _resolve(self, part: int, kind: int, index: int) -> _Definition:
-        """Resolve an index in a part to the definition that it refers to."""
+        """Return the definition that an index in one of the input modules refers to."""
         while index < len(found := self.parts[part].imports[kind]):
             part, name = found[index]
             if part < 0:
@@ -342,7 +349,10 @@ class _ModuleMerger:
         return export_entry(name, kind, index)
 
     def _share(self, shared: Shared) -> dict[str, Item]:
-        """Fill in `shared`, and return the exports that it needs. For duplicate names, the last wins."""
+        """Fill in `shared`, and return the additional exports that later linking needs.
+
+        If several modules export the same name, the last one wins.
+        """
         found: dict[str, Item] = {}
         for number, part in enumerate(self.parts):
             base = 0

@@ -127,7 +127,10 @@ class Import:
 
 @record(frozen=True, slots=True)
 class Export:
-    """An export of a module. `index` counts imported items first; only functions have a `type`."""
+    """An export of a module.
+
+    `index` is an index into a space in which imported items come first. Only functions have a `type`.
+    """
 
     name: str
     kind: str

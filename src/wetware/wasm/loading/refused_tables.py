@@ -125,7 +125,10 @@ def _type(info: ModuleInfo, table: int) -> bytes:
 
 
 def _function(info: ModuleInfo, table: int) -> bytes:
-    """Return a table's wrapper function, which reports a refusal within the declared maximum."""
+    """Return the code of a function that wraps `table.grow` for one table.
+
+    The wrapper reports to the host if growth fails although the table's declared maximum would allow it.
+    """
     wide = info.tables[table].is_64
     const, equal, subtract, at_most = (b"\x42", 0x51, 0x7D, 0x58) if wide else (b"\x41", 0x46, 0x6B, 0x4D)
     index = leb(table)

@@ -40,7 +40,7 @@ _TEXTS: Final = (
 
 
 def what_instead(head: bytes) -> str | None:
-    """Describe a file that starts with these bytes, with advice. Return None for an unknown kind."""
+    """Describe a non-WebAssembly file from its first bytes, with advice. Return None if it is unknown."""
     for magic, what in _MAGICS:
         if head.startswith(magic):
             return what

@@ -88,7 +88,11 @@ def build(
 
 
 def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel]) -> bool:
-    """Apply the first two rules of `compression.py`."""
+    """Return whether a program may need the `bz2` and `lzma` modules.
+
+    It may if it has native modules, or if its source or file names mention those formats (rules 1 and 2 in
+    `compression.py`).
+    """
     sources = (content.decode("latin-1") for name, content in program.items() if name.endswith(".py"))
     native = any(is_library(name, content) for wheel in wheels for name, content in wheel.files.items())
     return native or any(map(is_mentioned, (*program, *sources)))

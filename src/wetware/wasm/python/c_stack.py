@@ -166,7 +166,11 @@ def _rewrite(module: bytes) -> bytes:
 
 
 class _FrameChecks:
-    """Adds the floor check to functions, given the indices of two globals and of the function that traps."""
+    """Adds a stack overflow check to functions.
+
+    The arguments are the indices of the stack pointer and stack floor globals, and of the function that
+    traps.
+    """
 
     def __init__(self, pointer: int, floor: int, overflow: int) -> None:
         self._read, self._write = _GLOBAL_GET + leb(pointer), _GLOBAL_SET + leb(pointer)
@@ -175,7 +179,7 @@ class _FrameChecks:
         self._prologue = re.compile(re.escape(self._read) + rb"(?:\x41(" + _LEB + rb")\x6b|\x21)")
 
     def checked(self, body: bytes) -> bytes:
-        """Return a function body that checks its frame against the floor, if it uses the stack."""
+        """Return a function body with a stack overflow check added, if the function uses the stack."""
         prologue = self._prologue.match(body, _first_instruction(body))
         if prologue is None:
             return body

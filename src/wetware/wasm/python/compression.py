@@ -33,7 +33,11 @@ def is_mentioned(text: str) -> bool:
 
 
 def with_compression(packages: Iterable[_Package]) -> list[_Package | str]:
-    """Return packages plus `wetware-compression`, unless it is not installed or they imply it."""
+    """Return `packages` with `wetware-compression` added.
+
+    Nothing is added if that package is not installed, or if one of `packages` has native modules, which
+    brings in compression anyway.
+    """
     from wetware.wasm.python import data_package
 
     given, installed = list(packages), data_package.wheels()

@@ -79,10 +79,10 @@ def is_native_wheel(path: Path) -> bool:
 
 
 def resolve(requirements: Iterable[str]) -> list[Path] | None:
-    """Return the installed wheels that satisfy requirements, with their dependencies.
+    """Return the installed wheels that satisfy the requirements, including their dependencies.
 
-    Returns None if pip must decide: a package is not installed, or a requirement is more than a name with an
-    optional `>=`.
+    Return None if pip must resolve the requirements instead. That is the case if a package is not installed,
+    or if a requirement is more complex than `name` or `name>=version`.
     """
     installed, dependencies = wheels(), merged(INDEX)
     chosen: dict[str, Path] = {}
@@ -113,7 +113,7 @@ def merged(kind: str) -> dict[str, Any]:
 
 
 def _is_at_least(version: str, minimum: str) -> bool:
-    """Return whether a version is certainly not lower than a release number."""
+    """Return True if `version` is known to be at least the release number `minimum`."""
     release = re.match(r"[\d.]*\d", version)
     if release is None:
         return False

@@ -133,7 +133,7 @@ def _lines(path: Path, seen: set[Path]) -> list[str]:
 
 
 def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
-    """Raise `BundleError` for a package that pip would have to build; pip itself checks options."""
+    """Raise `BundleError` for a package that pip would have to build. Options are left for pip to check."""
     named = re.split(r"\s--|;", requirement, maxsplit=1)[0].strip()
     if named.startswith("-"):
         wrong = _EDITABLE.match(named) is not None

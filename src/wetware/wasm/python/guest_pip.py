@@ -59,7 +59,7 @@ def run() -> None:
 
 
 def _refuse_sources(*, index_only: bool) -> None:
-    """Make pip reject source archives, whose code it would run."""
+    """Make pip reject source archives, because building one would run its code on the host."""
     failed = importlib.import_module("pip._internal.exceptions").InstallationError
     preparer = importlib.import_module("pip._internal.operations.prepare").RequirementPreparer
     prepare = preparer.prepare_linked_requirement
@@ -75,7 +75,7 @@ def _refuse_sources(*, index_only: bool) -> None:
 
 
 def _skip_index_for(names: set[str]) -> None:
-    """Keep pip from reading these packages' index pages, which takes seconds for one like numpy."""
+    """Stop pip from reading these packages' index pages. A large page, such as numpy's, takes seconds."""
     with contextlib.suppress(ImportError, AttributeError):  # another pip is only slower
         scope: Any = importlib.import_module("pip._internal.models.search_scope").SearchScope
         locations = scope.get_index_urls_locations
@@ -101,9 +101,9 @@ def _read_files_as_saved() -> None:
 
 
 def _allow_prereleases() -> None:
-    """Make pip accept a pre-release (2.6.0rc1) of a package that has no other wheels for guests.
+    """Make pip accept a pre-release, such as 2.6.0rc1, if a package has no other wheels for guests.
 
-    By itself, pip does so only for a requirement without a version.
+    By default, pip accepts such a pre-release only if the requirement specifies no version.
     """
     finder: Any = importlib.import_module("pip._internal.index.package_finder")
     evaluator: Any = getattr(finder, "CandidateEvaluator", None)

@@ -22,10 +22,10 @@ _MAX_MORTAL_REFCOUNT: Final = 1 << 24
 
 
 def make_immortal(memory: bytearray) -> int:
-    """Make the listed objects immortal, and return how many were changed.
+    """Make the objects that `guest/runner/lasting.py` listed immortal, and return how many were changed.
 
-    If the listed instructions are not found in the memory, nothing is changed: a wrong list would corrupt the
-    interpreter.
+    The list also names bytecode instructions. If those instructions are not found in the memory, nothing is
+    changed, because a wrong list would corrupt the interpreter.
     """
     at = memory.find(MARK)
     if at < 0:

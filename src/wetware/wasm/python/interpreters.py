@@ -94,7 +94,10 @@ class Interpreters:
     async def _recompile_unchecked(
         self, checked: Runner, compiler: Compiler, linkage: ComponentLinkage
     ) -> None:
-        """Compile the standard interpreter without bounds checks, and switch to it (invariant 2)."""
+        """Compile the standard interpreter without bounds checks, and use that code for later processes.
+
+        See invariant 2 in the module docstring.
+        """
         timer = asyncio.get_running_loop().call_later(RECOMPILE_DELAY_SECONDS, self._recompile_requested.set)
         try:
             await self._recompile_requested.wait()
@@ -112,7 +115,7 @@ class Interpreters:
         self._replaced(checked)
 
     async def quickest(self) -> None:
-        """Run the deferred compilation now, and wait for it."""
+        """Start the deferred compilation of the faster interpreter now, and wait until it has finished."""
         self._recompile_requested.set()
         if self._quickening is not None:
             await asyncio.shield(self._quickening)

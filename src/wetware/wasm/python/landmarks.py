@@ -47,7 +47,7 @@ _MAX_TYPE_NAME_BYTES: Final = 200
 
 
 class Landmarks(NamedTuple):
-    """Addresses in the guest's memory.
+    """The addresses of the interpreter's variables that the host accesses in a guest's memory.
 
     Attributes:
         handlers: The address of the signal table.
@@ -63,7 +63,10 @@ class Landmarks(NamedTuple):
     thrown: int = 0
 
     def with_native_modules(self, image: bytes | bytearray) -> Landmarks:
-        """Return a copy with the addresses in the support library, if the image has one."""
+        """Return a copy that also has the addresses of the support library's variables.
+
+        This applies only if the image contains the support library for native modules.
+        """
         marker = image.find(_EXCEPTION_MARKER, 0, len(image) - 4)
         return self._replace(thrown=0 if marker < 0 else marker + len(_EXCEPTION_MARKER))
 
@@ -91,7 +94,10 @@ class Landmarks(NamedTuple):
 
 
 def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
-    """Return the fields of a `GilLayout` for an image in which `find_landmarks` succeeds."""
+    """Return the GIL's location in a memory image, as the fields of a `GilLayout`.
+
+    `find_landmarks` must already have succeeded for this image.
+    """
     runtime = image.find(_COOKIE)
     table = _OFFSETS.unpack_from(image, runtime + len(_COOKIE))
     (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
@@ -99,7 +105,10 @@ def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
 
 
 def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
-    """Find the addresses in an image. Return None unless it is CPython 3.14 with wetware's runner."""
+    """Find the interpreter's addresses in a memory image.
+
+    Return None unless the image is of CPython 3.14 with wetware's runner.
+    """
     runtime, printed = image.find(_COOKIE), image.find(_OUTPUT_MARKER)
     if runtime < 0 or not _OUTPUT_MARKER_OFFSET <= printed <= len(image) - _OUTPUT_BUFFER_BYTES:
         return None

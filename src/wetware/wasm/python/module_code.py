@@ -132,7 +132,10 @@ class ModuleCode:
 
     # --- for the thread that polls a process ---
     def take(self, asker: Asker, path: str) -> bytes | None:
-        """Return a module's code, b"" if the process must compile it, or None if it must wait."""
+        """Return a module's compiled code, or b"" if the process must compile the module itself.
+
+        Return None if the process must wait for the code.
+        """
         if path not in self._files:
             return b""
         code = self._find(path)
@@ -293,7 +296,10 @@ def _source_key(encoded: bytes) -> str:
 
 
 def _packaged_code(encoded: bytes) -> bytes | None:
-    """Return the code that an extra ships for a source in the engine's form, or None."""
+    """Return the precompiled code that an installed wetware extra has for a module's source, or None.
+
+    `encoded` is the source as it is passed to the engine (bytes as text, in UTF-8).
+    """
     entries = _packaged_entries()
     key = _source_key(encoded) if entries else ""
     return next((code for entry in entries if (code := entry.get(key)) is not None), None)

@@ -73,7 +73,7 @@ def _name(base: Path, libraries: Mapping[str, bytes]) -> Cid:
 
 
 async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> Units:
-    """Write the files of an interpreter with native modules, and return the units to compile."""
+    """Write the files of an interpreter with native modules, and return the parts to compile."""
     if read_parts(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(lambda: units_of(path.read_bytes()))

@@ -70,7 +70,10 @@ class PipOutput:
                 self._say(wanted)
 
     def native(self, taken: Iterable[tuple[str, str]]) -> list[str]:
-        """Return the packages that have a native version newer than any that pip tried or chose."""
+        """Return the packages for which pip skipped a newer version that has native code.
+
+        The skipped version is newer than every version that pip tried or chose.
+        """
         versions = {name: list(tried) for name, tried in self._tried.items()}
         for name, version in taken:
             versions.setdefault(normalized(name), []).append(version)
@@ -81,7 +84,10 @@ class PipOutput:
         )
 
     def downgrades(self, taken: Iterable[tuple[str, str]]) -> list[str]:
-        """Return warnings about older versions among the chosen (name, version) pairs."""
+        """Return warnings about the packages for which pip had to choose an older version.
+
+        `taken` holds the (name, version) pairs that pip chose.
+        """
         versions = {normalized(name): version for name, version in taken}
         missing = sorted(set(self._native) - set(versions))
         said = []

@@ -258,7 +258,10 @@ class PythonProgram(InstanceProgram):
         return image.size <= self.budget(fiber.limits.memory).memory_bytes
 
     def begin_with(self, name: str, image: MemoryImage | None) -> None:
-        """Make processes with this name start from an image taken after `load`. None undoes that."""
+        """Make processes named `name` start from `image`, a memory image taken after the program was loaded.
+
+        If `image` is None, processes start normally again.
+        """
         self._preloaded = None if image is None else _StartState(name, image, 1)
 
     def image_of(self, fiber: Guest) -> MemoryImage:
@@ -290,7 +293,7 @@ class PythonProgram(InstanceProgram):
         return self._begin_run(fiber, instance, error)
 
     def rest(self, fiber: Guest, instance: int, error: int) -> int:
-        """Make a process wait for its next request, with an empty stack."""
+        """Make a process idle: it waits for its next request, with no call on its stack."""
         fiber.keep.close()
         if fiber.stacks is not None:
             fiber.stacks.trim_main()
@@ -310,7 +313,11 @@ class PythonProgram(InstanceProgram):
         return 0
 
     def _snapshot_after_load(self, fiber: Guest) -> None:
-        """Snapshot the memory after `load` for later processes, once this name has been loaded often."""
+        """Snapshot the memory after the program is loaded, so that later processes can skip loading.
+
+        The snapshot is taken once `LOADS_BEFORE_SNAPSHOT` processes with the same name have loaded the
+        program.
+        """
         name = self.name_of(fiber)
         if self._loaded is not None and self._loaded.name == name:
             return
@@ -344,9 +351,10 @@ class PythonProgram(InstanceProgram):
         return call.begin(context, instance, _RUN, error)
 
     def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
-        """Return the exit reason.
+        """Return the final exit reason of a process.
 
-        Refused memory explains only an abnormal exit; `outcome` handles the rest.
+        Here, a refused memory request is blamed only if the process ended abnormally. `outcome` handles
+        normal exits.
         """
         fiber.refused_memory = fiber.refused_memory and not isinstance(reason, Exited)
         if isinstance(reason, Trapped) and reason.message.startswith(UNCAUGHT_EXCEPTION):

@@ -69,9 +69,9 @@ class _Capture:
 
 
 def take_at_rest(fiber: Guest, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
-    """Capture a process when it becomes idle after its next `prepare-rest` (`guest/runner/guest.wit`).
+    """Capture a process's state once it has called `prepare-rest` and then become idle.
 
-    `callback` is called by the thread that runs the process.
+    `prepare-rest` is declared in `guest/runner/guest.wit`. The thread that runs the process calls `callback`.
     """
     fiber.on_rest = _Capture(callback)
 
@@ -95,7 +95,10 @@ def files_of(fiber: Guest) -> tuple[Sequence[Saved], int]:
 
 
 class IdleProcessCapture:
-    """The raw capture of an idle process, from which its state is built while the process continues."""
+    """The raw data captured from an idle process.
+
+    The process can continue while its `State` is built from this data.
+    """
 
     def __init__(self, fiber: Guest) -> None:
         program = fiber.program

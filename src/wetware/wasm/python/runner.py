@@ -114,7 +114,7 @@ class MissingBuilderError(LocalError):
 
 
 class Runner:
-    """The compiled runner, with its imports resolved.
+    """The compiled Python interpreter for guests (the "runner"), with its imports resolved.
 
     Attributes:
         cid: The CID of the runner's sources.
@@ -156,7 +156,7 @@ class Runner:
 
 
 def is_kept() -> bool:
-    """Return whether the runner is already built on this machine, or came with the package."""
+    """Return whether the guest interpreter is already built on this machine, or came with the package."""
     name = f"{cid_of(sources())}.wasm"
     return (PACKAGED / name).is_file() or (cache_root() / "runners" / name).is_file()
 
@@ -171,12 +171,12 @@ def how_to_install_builder() -> str:
 
 
 def is_building() -> bool:
-    """Return whether the runner is being built, which takes a minute, rather than just loaded."""
+    """Return whether the guest interpreter is being built rather than loaded. Building takes a minute."""
     return bool(_building)
 
 
 async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
-    """Return the runner from the package or the cache, or build it.
+    """Return the guest interpreter from the installed package or the cache, or else build it.
 
     Raises:
         MissingBuilderError: The runner must be built, but componentize-py is not installed.
@@ -192,7 +192,7 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
 
 
 async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
-    """Return the runner if it needs no building or compiling, otherwise None."""
+    """Return the guest interpreter if it can be loaded without building or compiling, or else None."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     for path in (PACKAGED / f"{cid}.wasm", cache_path("runners", cid)):
         if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
@@ -201,9 +201,9 @@ async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
 
 
 async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
-    """Return the path of the runner's component. Raises the errors of `obtain`.
+    """Return the path of the guest interpreter's component. Raises the errors of `obtain`.
 
-    The runner's other files are in the same directory.
+    The interpreter's other files are in the same directory.
     """
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     packaged = PACKAGED / f"{cid}.wasm"
@@ -233,7 +233,7 @@ async def make(
     path: Path | None,
     write: Callable[[Path], Awaitable[Units]],
 ) -> Runner:
-    """Load a runner from the cache, or create it.
+    """Load a guest interpreter from the cache, or create it.
 
     Args:
         compiler: The node's compiler.
@@ -267,7 +267,7 @@ async def make(
 
 
 async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Path) -> Runner | None:
-    """Return the runner if its parts and all its native code are cached, otherwise None."""
+    """Return the guest interpreter if all its files and native code are cached, or else None."""
     parts = read_parts(path)
     component = None if parts is None else await _cached_component(compiler, parts.code)
     if parts is None or component is None:
@@ -305,7 +305,7 @@ async def _cached_module(compiler: Compiler, code: Cid) -> Module | None:
 async def compiled(
     compiler: Compiler, linkage: ComponentLinkage, cid: Cid, parts: Parts, units: Units
 ) -> Runner:
-    """Return the runner, compiling whatever native code is not cached."""
+    """Return the guest interpreter, compiling any native code that is not cached."""
     component = await compiler.compile_component(parts.code, units.component)
     modules: dict[str, Module] = {}
     for name, source in units.modules.items():
@@ -339,7 +339,7 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def cached_units(cid: Cid) -> AsyncIterator[Units | None]:
-    """Yield a runner's cached units while holding the build lock. Yield None if it is not cached."""
+    """Yield an interpreter's cached compilation units, or None, while holding the build lock."""
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
@@ -362,7 +362,7 @@ def sources() -> dict[str, bytes]:
 
 
 def cid_of(files: Mapping[str, bytes]) -> Cid:
-    """Return the name of the runner that the current builder would build from these files."""
+    """Return the CID that identifies the interpreter that the installed builder makes from these files."""
     hasher = blake3()
     for part in (
         f"{_BUILDER} {_SERIES} {PREPARATION} {_LAYOUT_VERSION}".encode(),

@@ -180,7 +180,7 @@ class Writer:
     def write_whole(self, waker: Waker, content: bytes) -> bool:
         """Write all bytes and return True, or write nothing and return False.
 
-        After False, the caller can use `write` to find out why.
+        If the result is False, the caller can call `write` to find out why.
         """
         with self._lock:
             if self._refusing or self._ended or len(self._buffer) + len(content) > CHANNEL_BUFFER:
@@ -257,7 +257,7 @@ class Writer:
             self._loop.call_soon(claim)
 
     def release(self) -> None:
-        """Start delivering buffered and future bytes."""
+        """Start delivering the guest's bytes to the host, including any that are already buffered."""
         with self._lock:
             self._paused = False
             notify = (self._ended or len(self._buffer) > 0) and self._must_notify()
@@ -293,7 +293,7 @@ class Writer:
             self.on_end()
 
     def _take_end(self) -> bool:
-        """Return True exactly once, when `on_end` should be called."""
+        """Return whether `on_end` should be called now. This returns True only once."""
         with self._lock:
             over = self._ended and not (self._paused or self._buffer or self._end_delivered)
             self._end_delivered |= over
@@ -392,9 +392,10 @@ class Channel:
 
     # --- to the guest ---
     def feed(self, content: bytes | bytearray | memoryview) -> bool:
-        """Send bytes to the guest. All are accepted; False means that the caller should `drain` first.
+        """Send bytes to the guest, and return False if the caller should `drain` before sending more.
 
-        As on a network, bytes for a guest that has closed its end or exited are dropped.
+        All bytes are accepted in either case. As on a network, the bytes are dropped if the guest has closed
+        its end or exited.
 
         Raises:
             ClosedError: The host has closed the channel.

@@ -214,7 +214,7 @@ class InputWriter:
 
 
 class InheritedInput:
-    """The host's own stdin. It is read only on demand, so that input meant for others is not consumed."""
+    """The host's own stdin. It is read only on demand, so that input for other readers is not consumed."""
 
     __slots__ = ("_descriptor", "_lock", "_loop", "_pollable", "_watching", "closed", "filetype")
 

@@ -204,7 +204,7 @@ class Capture:
 
 
 class PipeOutput(Capture):
-    """A lossless capture: its writers block while `capacity` bytes are unread."""
+    """An output capture that loses no data, because writers block while `capacity` bytes are unread."""
 
     __slots__ = ("_waiting",)
 
@@ -273,10 +273,11 @@ def _set_all(futures: list[asyncio.Future[None]]) -> None:
 
 
 class FileOutput:
-    """A regular file that receives a process's stream. It is created or truncated.
+    """A regular file that receives a process's output. The file is created or truncated.
 
-    This takes two steps, so that a refused spawn changes no file: `open`, and then `begin` once the spawn can
-    no longer be refused. An output that is closed without `begin` removes the file if it created it.
+    Setting it up takes two steps, so that a refused spawn changes no file. Call `open` first, and call
+    `begin` once the spawn can no longer be refused. If the output is closed before `begin`, a newly created
+    file is removed again.
     """
 
     filetype = FILETYPE_REGULAR

@@ -65,7 +65,7 @@ class SharedOutput:
         self.filetype = FILETYPE_CHARACTER_DEVICE if os.isatty(descriptor) else FILETYPE_UNKNOWN
 
     def accepts(self, waker: Waker) -> bool:
-        """Return whether the queue has space. If not, the fiber will be woken when it does.
+        """Return whether the queue has space. If it has none, the fiber is woken when space becomes free.
 
         Raises `OSError` once the output is broken.
         """

@@ -55,7 +55,7 @@ _TYPES: Final = {"i": "i32", "l": "i64"}
 def modules(
     imported: frozenset[str], streams: int, directories: int, limit: int, *, late: bool
 ) -> tuple[str, str]:
-    """Return the text of the trampolines and of the router.
+    """Return the WAT text of the trampoline and router modules, which dispatch WASI calls by descriptor.
 
     Args:
         imported: The routed functions that the guest imports.

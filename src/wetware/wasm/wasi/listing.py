@@ -30,7 +30,7 @@ HEAD: Final = struct.Struct("<QQIBxxx")
 
 
 def entries(raw: bytes, at: int = 0) -> Iterator[tuple[int, int, int, int]]:
-    """Yield each complete entry's next cookie, its type, and the start and end of its name."""
+    """Yield the next cookie, the type, and the name's start and end for each complete directory entry."""
     while at + HEAD.size <= len(raw):
         following, _, length, kind = HEAD.unpack_from(raw, at)
         begin = at + HEAD.size

@@ -52,7 +52,7 @@ class Saved(NamedTuple):
 
 
 class Space:
-    """A part of a tree with its own write permission and size limit, like a mounted file system.
+    """A part of a file tree with its own write permission and size limit, like a mounted file system.
 
     Args:
         size: The maximum bytes of content; None if only the process's memory limit applies.
@@ -195,7 +195,7 @@ class _TimeZones(dict[str, Node]):
         self._is_read = False
 
     def read(self) -> None:
-        """Read the folder unless it has been read. A worker must do so before it is confined."""
+        """Read the folder if it has not been read yet. A worker must call this before dropping privileges."""
         if not self._is_read:  # a race is harmless: both threads get the same result
             self.update(_zones().content)
             self._is_read = True
@@ -210,7 +210,7 @@ class _TimeZones(dict[str, Node]):
 
 
 def _zones() -> Node:
-    """Load the host's time zones, or else those of the package `tzdata`, as `zoneinfo` does."""
+    """Load the host's time zones. Like `zoneinfo`, fall back to the `tzdata` package."""
     import zoneinfo
     from importlib.util import find_spec
 

@@ -326,7 +326,10 @@ class FileStore:
         return self._engines_stat_at(directory, lookup, path)
 
     def _inode_matches_engine(self, fields: tuple[Any, ...], directory: int, lookup: int, path: str) -> bool:
-        """Return whether the fast path and the engine agree on a file's inode number. Checked only once."""
+        """Return whether the fast `stat` path reports the same inode number as the engine.
+
+        The comparison is made only once.
+        """
         self._inodes_verified = self._engines_stat_at(directory, lookup, path).number == fields[1]
         return self._inodes_verified
 
@@ -348,10 +351,11 @@ class FileStore:
         return found
 
     def identity(self, descriptor: int, lookup: int = 0, path: str | None = None) -> Stat:
-        """Return a file's metadata, of which the caller needs only the device and inode.
+        """Return a file's metadata, for a caller that needs only the device and inode.
 
-        C's `stat` asks for these right after the other fields. That call's metadata is reused if the process
-        has made no other file call since, and at most `_STAT_REUSE_NS` have passed.
+        libc's `stat` asks for the device and inode right after the other fields. The metadata from that
+        earlier call is reused if the process has made no other file call since, and at most `_STAT_REUSE_NS`
+        have passed.
         """
         if self._last_stat is not None:
             when, what, found = self._last_stat
@@ -463,7 +467,10 @@ class FileStore:
 
     # --- directories ---
     def entries(self, descriptor: int, cookie: int) -> tuple[bytes, bool]:
-        """Return a directory's entries from a cookie on (`listing.py`), and whether they reach the end."""
+        """Return a directory's entries starting at `cookie` (`listing.py`).
+
+        Also return whether the entries reach the end of the directory.
+        """
         self._call("fd_readdir", descriptor, _DATA, WINDOW, cookie, _OUT)
         raw = ctypes.string_at(self._base + _DATA, self._number())
         return raw, len(raw) < WINDOW

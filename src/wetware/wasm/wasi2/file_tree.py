@@ -116,7 +116,7 @@ class FileTree:
         self._put(path, time.time_ns(), content)
 
     def changed(self) -> dict[str, bytes]:
-        """Return the files in the root space that changed since `put` or the previous call, by path."""
+        """Return the files that changed since `put` or the last call, by path. Other mounts are excluded."""
         if not self._changes:
             return {}
         self._changes = 0

@@ -82,9 +82,9 @@ _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 def _retry_in_tree(
     attempt: Callable[..., Any], caller: Caller, arguments: tuple[Any, ...], error: FileError
 ) -> Any:
-    """Retry a call that found no file in a granted directory, at the same path in the in-memory tree.
+    """Retry a call in the in-memory tree, after it found no file at that path in a granted directory.
 
-    Raises `FileError` if that has no such file either, or if the first call failed for another reason.
+    Raises `FileError` if the tree has no such file either, or if the first call failed for another reason.
     """
     behind = [getattr(each, "behind", None) or each for each in arguments]
     if error.code != "no-entry" or behind == [*arguments]:
@@ -111,7 +111,7 @@ def _function(
 def _function_returning_words(
     attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str
 ) -> ComponentFunction:
-    """Return a host function whose result is encoded as the words of its memory layout."""
+    """Return a host function that returns its result as the `count` 64-bit words of its memory layout."""
     rest = (0,) * (count - 2)
 
     @functools.wraps(attempt)
@@ -253,7 +253,7 @@ def identity(found: Stat) -> tuple[int, int]:
 
 
 def _stat_in_words(found: Stat) -> tuple[int, ...]:
-    """Return the words of a `descriptor-stat` record. The 1 before each time marks the option as present."""
+    """Return a `descriptor-stat` record as 64-bit words. A 1 before each optional time marks it present."""
     kind = _TYPE_NUMBERS.get(found.filetype, 0)
     accessed, modified, changed = (
         divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)

@@ -190,7 +190,7 @@ class InputStream:
             self._source.close()
 
     def cut_off(self) -> None:
-        """Close a socket's stream after its reader was interrupted while waiting. stdin stays open."""
+        """Close the stream if it belongs to a socket, because a read was interrupted. stdin stays open."""
         self._failed = self._failed or self._owned
 
     def read(self, caller: Caller, limit: int) -> bytes | None:
@@ -206,7 +206,7 @@ class InputStream:
     def read_text(self, limit: int) -> bytes | None:
         """Like `read`, but return the bytes encoded as text, or None if the source does not support that.
 
-        A source that does has a method of this name, and never blocks. Raises `OSError`.
+        A source supports this by having a `read_text` method, which must never block. Raises `OSError`.
         """
         read: Callable[[int], bytes] | None = getattr(self._source, "read_text", None)
         if self._failed or read is None:
@@ -243,7 +243,7 @@ class OutputStream:
             self._output.close()
 
     def cut_off(self) -> None:
-        """Close a socket's stream after its writer was interrupted while waiting. stdout stays open."""
+        """Close the stream if it belongs to a socket, because a write was interrupted. stdout stays open."""
         self._failed = self._failed or self._owned
 
     def add(self, caller: Caller, content: bytes) -> None:
@@ -254,9 +254,11 @@ class OutputStream:
         self.flush(caller)
 
     def add_text(self, text: bytes) -> bool:
-        """Write bytes encoded as text if the output supports that. Return True if they were written.
+        """Write bytes that are encoded as text, if the output supports that.
 
-        An output that does has a `write_text` method, and never blocks. Raises `OSError`.
+        Return True if they were written.
+
+        An output supports this by having a `write_text` method, which must never block. Raises `OSError`.
         """
         write: Callable[[bytes], int] | None = getattr(self._output, "write_text", None)
         if self._pending or self._failed or write is None:

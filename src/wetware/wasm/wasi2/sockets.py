@@ -101,7 +101,7 @@ class _Socket:
         self.local = family, (port or random.randrange(*EPHEMERAL), *rest)  # noqa: S311 - a port is not secret
 
     def ready(self, waker: Waker) -> bool:
-        """Return whether `finish-connect` has a result, or no connection was started."""
+        """Return True if `finish-connect` has a result, or if no connection attempt was started."""
         return self.connecting is None or self.connecting.ready(waker)
 
     def cut_off(self) -> None:
@@ -114,7 +114,7 @@ class _Socket:
 
 
 class _Output:
-    """A socket's output. It accepts all permitted bytes at once, so that closing it loses none."""
+    """A socket's output. It accepts all permitted bytes at once, so that closing the socket loses no data."""
 
     filetype = 0
     __slots__ = ("_channel",)

@@ -21,7 +21,7 @@ __all__ = ["CallbackQueue"]
 
 
 def _do_nothing() -> None:
-    """The default `wake`: the owner of the vat calls `run` itself."""
+    """Do nothing. This is the default `wake` callback, for an owner that calls `run` itself."""
 
 
 class CallbackQueue:

@@ -89,7 +89,10 @@ class AnswerEntry:
         self.size = size
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
-        """Send the call back to the caller as a tail call; return None if that is not possible."""
+        """Answer this call with a tail call to `target`, a capability that the caller hosts.
+
+        Return None if a tail call is not possible.
+        """
         connection = self._connection
         if (
             self.returned
@@ -163,7 +166,10 @@ class AnswerEntry:
             del answers.entries[self.id]
 
     def caller_hosted_descriptor(self, path: Path) -> Descriptor | None:
-        """Return the descriptor sent for `path` if the caller hosts that capability, or else None."""
+        """Return the descriptor that was sent for the result capability at `path`.
+
+        Return None unless the caller itself hosts that capability.
+        """
         if self.tail is not None:
             return (RECEIVER_ANSWER, self.tail.id, path)
         if self.content is None:
@@ -252,7 +258,10 @@ class Answers:
         self.add(number, self._connection.bootstrap_answer)
 
     def add(self, number: int, start: Callable[[], Answer]) -> None:
-        """Add an entry for a question without params, and answer it with `start()` unless a limit is hit."""
+        """Add an answer table entry for a question without params, and answer it by calling `start`.
+
+        If a limit is reached, the question is refused instead.
+        """
         if number in self.entries:
             raise ProtocolError(f"question {number} is already in use")
         connection = self._connection
@@ -311,7 +320,7 @@ class Answers:
         return entry.answer.pipeline(path)
 
     def take(self, number: int) -> Answer:
-        """Claim the answer that a `takeFromOtherQuestion` names."""
+        """Return the answer that a `takeFromOtherQuestion` refers to, and mark that answer as taken."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None or not entry.elsewhere or entry.taken:
             raise ProtocolError(

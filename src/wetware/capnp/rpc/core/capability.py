@@ -108,7 +108,10 @@ class Answer(hooks.Answer):
         self._pipes: dict[Path, Any] | None = None  # the pipelined promises; subclasses choose the type
 
     def pipe(self, path: Path) -> Cap:
-        """Like `pipeline`, but for one immediate call: the promise is not marked as held."""
+        """Return the promised capability at `path` in the results, for making one immediate call.
+
+        Unlike `pipeline`, this does not mark the promise as held for later calls.
+        """
         answer = self
         while True:
             known = answer._existing_pipe(path)
@@ -138,7 +141,7 @@ class Answer(hooks.Answer):
         raise NotImplementedError
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
-        """Cancel this answer if nothing depends on it; return the answer to cancel next."""
+        """Cancel this answer if nothing depends on it. Return the next answer to cancel, if any."""
         raise NotImplementedError
 
     def _dependency(self) -> Answer | None:
@@ -171,7 +174,7 @@ class Answer(hooks.Answer):
             self._listeners.append(listener)
 
     def follow(self, leader: Answer) -> None:
-        """Settle with the outcome of `leader`."""
+        """Make this answer complete with the same results or error as `leader`."""
         if leader.done:
             self.settle(leader.content, leader.failure)
         elif leader._followers is None:
@@ -209,7 +212,7 @@ class Answer(hooks.Answer):
 
 
 class _SettledAnswer(Answer):
-    """An answer that is settled from the start."""
+    """An answer that already has its results or error when it is created."""
 
     __slots__ = ()
 

@@ -103,7 +103,10 @@ class Connection:
     # --- outgoing
 
     def bootstrap(self) -> Cap:
-        """Return the peer's bootstrap capability. It is requested only once while it is held."""
+        """Return the peer's bootstrap capability.
+
+        The capability is not requested again as long as it is still referenced.
+        """
         known = self._bootstrap() if self._bootstrap is not None else None
         if known is None:
             known = self.questions.send_bootstrap().pipeline(())
@@ -173,18 +176,21 @@ class Connection:
         self.disconnect(PeerAbortedError(f"the peer aborted the connection: {reason}"))
 
     def on_unimplemented_call(self, question: int, *, elsewhere: bool) -> None:
-        """Handle an `Unimplemented` that echoes a question."""
+        """Handle the peer's `Unimplemented` reply to a question."""
         if elsewhere:
             self.tail_calls = False
         self.questions.on_unimplemented(question)
 
     def on_unimplemented_resolve(self, descriptor: Descriptor) -> None:
-        """Handle an `Unimplemented` that echoes a `Resolve`: its capability counts as released."""
+        """Handle the peer's `Unimplemented` reply to a `Resolve`.
+
+        The capability in the `Resolve` is treated as released.
+        """
         self.exports.release_descriptors([descriptor])
 
     @property
     def idle(self) -> bool:
-        """Whether all tables are empty."""
+        """Whether the connection has no entries in any of its protocol tables."""
         return not (
             self.questions.entries
             or self.answers.entries

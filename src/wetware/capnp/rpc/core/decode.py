@@ -108,10 +108,10 @@ def _list(m: RpcMessage, s: Segment, p: int, limit: int) -> tuple[Segment, int, 
 
 
 def _handoff_id(m: RpcMessage, s: Segment, p: int, e: int) -> bytes:
-    """Read an identifier of a handoff from the pointer at byte `p` of a struct that ends at `e`.
+    """Read a handoff identifier from the pointer at byte `p` of a struct that ends at byte `e`.
 
-    Return no bytes unless it is a short `Data`: each network defines its own format, and an unknown one
-    is not an error.
+    Return empty bytes unless the identifier is a short `Data` value. Each network defines its own format, so
+    an unknown format is not an error.
     """
     if p >= e:
         return b""
@@ -293,7 +293,7 @@ class Decoder:
         return kind, number, None
 
     def _payload(self, m: RpcMessage, s: Segment, p: int) -> tuple[Descriptor, ...]:
-        """Record the content's position, and read the capability table."""
+        """Read a `Payload`: record the position of its content in `m`, and return its capability table."""
         s, _, q, e = _struct(m, s, p)
         if q >= e:
             m.segment, m.pointer = _NULL_STRUCT[0], 0
@@ -439,7 +439,7 @@ class Decoder:
         self._connection.on_abort(self._exception(m, s, p)[1])
 
     def _unimplemented(self, m: RpcMessage, s: Segment, p: int) -> None:
-        """Handle the echo of a message that the peer does not implement."""
+        """Handle an `Unimplemented` message, in which the peer returns a message that it does not support."""
         s, o, q, e = _struct(m, s, p)
         which = s[o] | s[o + 1] << 8 if q > o else 0
         connection = self._connection

@@ -42,7 +42,10 @@ class Embargoes:
         self.entries: dict[int, tuple[PromiseCap, Cap]] = {}
 
     def impose(self, address: Target, target: Cap) -> Cap:
-        """Queue calls to `target` until the calls sent to `address` have been reflected."""
+        """Return a promise for `target` that queues new calls, to preserve the order of calls.
+
+        The promise resolves once the earlier calls, which were sent to the peer at `address`, have come back.
+        """
         connection = self._connection
         if connection.error is not None:
             return BrokenCap(connection.error)

@@ -411,7 +411,11 @@ class Encoder:
         self._handoff(layout.DISEMBARGO, context, layout.struct(4, 6, 1, 1), _target(target), embargo)
 
     def _handoff(self, kind: int, word: int, pointer: int, first: bytes, second: bytes) -> None:
-        """Send a level 3 message: one data word, `pointer` to the object `first`, and `second` as `Data`."""
+        """Send a three-party handoff (level 3) message.
+
+        The message's struct has the data word `word`, `pointer` to the encoded object `first`, and `second`
+        as a `Data` field.
+        """
         rest = first + _padded(second)
         to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
         size = 6 + (len(rest) >> 3)
@@ -433,7 +437,7 @@ class Encoder:
         )
 
     def ping(self) -> None:
-        """Send a message that every peer echoes as unimplemented: an empty, obsolete `save`."""
+        """Send a ping. The ping is an obsolete `save` message, which every peer echoes as `Unimplemented`."""
         self._queue_urgent(layout.PING)
 
     def unimplemented(self, message: MessageReader) -> None:
@@ -460,7 +464,7 @@ def _copy(message: MessageReader) -> MessageBuilder:
 
 
 def _capabilities(descriptors: Sequence[Descriptor]) -> bytes:
-    """Encode a list of `CapDescriptor` with its tag, followed by the objects that it points to."""
+    """Encode a list of `CapDescriptor`s with its tag word, followed by the objects that they point to."""
     count = len(descriptors)
     if count == 1:
         kind, number, path = descriptors[0]

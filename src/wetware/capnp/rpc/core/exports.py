@@ -48,7 +48,9 @@ _SENDER_KINDS: Final = (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANS
 
 
 class Vine(Cap):
-    """The export through which the recipient of a handoff can reach the capability via this vat.
+    """A fallback export (a "vine" in Cap'n Proto) for a capability that is being handed off.
+
+    The recipient can use the vine to reach the capability through this vat, instead of directly.
 
     Attributes:
         cap: the capability that is being handed off.
@@ -137,14 +139,17 @@ class Exports:
         return (SENDER_PROMISE if promise else entry.kind, entry.id, None)
 
     def add_vine(self, vine: Vine) -> Export:
-        """Export a vine with one reference."""
+        """Export the fallback capability (vine) of a handoff, with a reference count of one."""
         number = self._ids.allocate()
         entry = self.entries[number] = Export(number, vine)
         entry.count = 1
         return entry
 
     def keep_vine(self, entry: Export, cap: Cap) -> None:
-        """Turn a vine into the ordinary export of `cap`, so that `cap` keeps its identity when sent again."""
+        """Turn a handoff's fallback export (vine) into the ordinary export of `cap`.
+
+        `cap` then keeps its identity if it is sent again.
+        """
         entry.cap = cap
         if self.entries.get(entry.id) is entry:
             self._by_cap.setdefault(id(cap), entry)
@@ -186,7 +191,10 @@ class Exports:
                     self._decrement(entry, 1)
 
     def caller_hosted_descriptor(self, number: int) -> Descriptor | None:
-        """Return this export's `Resolve` descriptor if it named one of the peer's own capabilities."""
+        """Return the descriptor that was sent in the `Resolve` message for an exported promise.
+
+        Return None unless the promise resolved to a capability that the peer hosts.
+        """
         entry = self.entries.get(number)
         if entry is None or entry.resolution is None or entry.resolution[0] not in _RECEIVER_KINDS:
             return None

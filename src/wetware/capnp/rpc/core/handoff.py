@@ -62,7 +62,9 @@ By then the host's `Return` is either in flight or will never be sent.
 
 
 class Handoff:
-    """The handoffs of one connection, in all three roles. Creating it enables level 3 on the connection.
+    """The three-party handoffs of one connection, in which this vat is the giver, host or recipient.
+
+    Creating this object enables level 3 of the RPC protocol on the connection.
 
     Args:
         connection: the connection.
@@ -99,7 +101,10 @@ class Handoff:
     # --- as giver
 
     def start_handoff(self, cap: ImportCap) -> Descriptor | None:
-        """Start to hand off an import of another connection to the peer; return None to proxy it instead."""
+        """Start handing off `cap`, which was imported over another connection, to the peer.
+
+        Return None if the capability must be proxied instead.
+        """
         home = cap.connection
         if not self.peer_accepts or home is None or home.handoff is None:
             return None
@@ -120,7 +125,10 @@ class Handoff:
         self._notify_if_drained()
 
     def track_promise(self, entry: Export) -> None:
-        """Record a promise that is exported to the peer, if it belongs to a vat that can be a host."""
+        """Record a promise that is exported to the peer, because a handoff may start when it resolves.
+
+        The promise is recorded only if it comes from a vat that supports handoffs.
+        """
         home = entry.cap.connection
         host = None if home is None else home.handoff
         if self.peer_accepts and host is not None and host.peer_accepts:
@@ -144,7 +152,11 @@ class Handoff:
             self.on_drained.pop()()
 
     def on_disembargo_accept(self, target: Target, embargo: bytes) -> None:
-        """Forward a `Disembargo` as giver, or apply it as host. Ignore it if the handoff has ended."""
+        """Handle a `Disembargo` for an `Accept`.
+
+        If this vat is the giver, it forwards the message to the host. If this vat is the host, it lifts the
+        embargo. The message is ignored if the handoff has ended.
+        """
         number, path = target
         if path is None:
             if (gift := self.vines.get(number)) is not None:
@@ -160,7 +172,10 @@ class Handoff:
         return self.network.is_transferable(cap) and self.network.allows_giver(self.peer)
 
     def on_provide(self, number: int, target: Target, recipient: bytes) -> None:
-        """Handle a `Provide`. It gets no `Return`: a refusal shows in the answer to the `Accept`."""
+        """Handle a `Provide` message.
+
+        No `Return` is sent. If the provision is refused, the recipient's `Accept` fails instead.
+        """
         if number in self.provided or number in self.connection.answers.entries:
             raise ProtocolError(f"question {number} is already in use")
         cap = self.connection.answers.target(target).resolved()
@@ -191,7 +206,11 @@ class Handoff:
     # --- as recipient
 
     def receive(self, vine: ImportCap, contact: bytes) -> Cap:
-        """Return the capability for a `thirdPartyHosted` descriptor: a promise, or the vine itself."""
+        """Return the capability for a `thirdPartyHosted` descriptor.
+
+        The result is either a promise for the handed-off capability, or the vine (the fallback proxy through
+        the giver).
+        """
         if (
             len(contact) <= TOKEN_BYTES
             or len(self.receiving) >= MAX_OPEN_PROVISIONS
@@ -215,7 +234,10 @@ class Handoff:
 
 
 class _OutgoingHandoff:
-    """One handoff at the giver: a `Provide` question to the host, and a vine for the recipient."""
+    """The giver's side of one handoff.
+
+    It consists of a `Provide` question to the host, and a vine (a fallback proxy) for the recipient.
+    """
 
     def __init__(self, cap: ImportCap, host: Handoff, recipient: Handoff, token: bytes) -> None:
         self._cap: Cap | None = cap
@@ -236,7 +258,7 @@ class _OutgoingHandoff:
             self._host.connection.wire.disembargo_accept((self._question.id, ()), embargo)
 
     def close(self) -> None:
-        """Withdraw the provision. The vine keeps working as an ordinary export. Idempotent."""
+        """Withdraw the `Provide`. The recipient's fallback proxy (vine) keeps working. Idempotent."""
         cap, self._cap = self._cap, None
         if cap is None:
             return
@@ -254,7 +276,7 @@ class _OutgoingHandoff:
 
 
 class _IncomingHandoff:
-    """One handoff at the recipient.
+    """The recipient's side of one handoff.
 
     Attributes:
         promise: queues calls, and resolves to the host's capability or to the vine.
@@ -289,7 +311,10 @@ class _IncomingHandoff:
             self._accept(host)
 
     def _accept(self, host: Connection | None) -> None:
-        """Send the `Accept`, or handle it here if `host` is None, and send the `Disembargo`."""
+        """Send the `Accept` to the host, and the `Disembargo` to the giver.
+
+        If `host` is None, this vat is the host, and handles the `Accept` itself.
+        """
         vine, giver, key = self._vine, self._giver, self._key
         if vine is None or giver.connection.error is not None:
             self._end()
@@ -306,7 +331,7 @@ class _IncomingHandoff:
         answer.listen(lambda _: self._end())
 
     def _end(self) -> None:
-        """Resolve the promise: to the accepted capability if it has arrived, or else to the vine."""
+        """Resolve the promise to the accepted capability if it has arrived, or else to the fallback proxy."""
         vine, self._vine = self._vine, None
         if vine is None:
             return

@@ -37,7 +37,7 @@ class Host(Protocol):
     agenda: CallbackQueue
 
     def start(self, call: LocalCall) -> None:
-        """Run the handler of `call`, which settles it."""
+        """Run the handler of `call`. The handler's outcome completes the call."""
         ...
 
     def dropped(self, server: Any) -> None:
@@ -46,7 +46,7 @@ class Host(Protocol):
 
 
 class TailCaller(Protocol):
-    """The answer table entry of a call that came over a connection."""
+    """The interface of a remote call's answer table entry, through which a handler makes tail calls."""
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
         """Answer with a tail call to `target`; return None if the caller does not host `target`."""
@@ -87,7 +87,7 @@ class LocalCap(Cap):
 
 
 class LocalCall(QueuedAnswer):
-    """One call of an object of this vat, and its answer.
+    """One call to an object in this vat. The call also serves as its own answer.
 
     Attributes:
         cap: the object called; None once the call has settled.

@@ -24,7 +24,7 @@ class Timer(Protocol):
 
 
 class Network(Protocol):
-    """The environment of one vat.
+    """The services and policies that a vat needs for three-party handoffs.
 
     Attributes:
         identity: the id under which its peers know this vat.
@@ -48,10 +48,13 @@ class Network(Protocol):
         """Return whether a capability that this vat exports may be handed off."""
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:
-        """Return the capability that a recipient gets when `giver` hands off `cap`; None to refuse."""
+        """Return the capability that a recipient gets when `giver` hands off `cap`, or None to refuse."""
 
     def connect(self, host: bytes, done: Callable[[Connection | None], None]) -> None:
-        """Call `done` once, within a bounded time, with a connection to `host`, or None if there is none."""
+        """Connect to `host`, and call `done` with the connection, or with None if connecting fails.
+
+        `done` is called exactly once, within a bounded time.
+        """
 
     def accepted(self, cap: Cap, giver: bytes) -> None:
         """Record that this vat has received `cap` from `giver` by a handoff."""

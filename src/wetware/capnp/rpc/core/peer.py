@@ -43,7 +43,7 @@ def _do_nothing() -> None:
 
 
 class Peer:
-    """A connection with its codec.
+    """An RPC connection together with its message encoder and decoder.
 
     Args:
         agenda: the vat's callback queue.
@@ -114,7 +114,7 @@ class Peer:
         return self._handle_or_queue(self._framer.filled(count), limit)
 
     def _handle_or_queue(self, messages: list[RpcMessage], limit: int) -> bool:
-        """Handle messages, or queue them behind earlier ones; return whether any are queued."""
+        """Handle messages, or queue them if earlier messages are waiting. Return whether any are queued."""
         if not self._waiting and len(messages) <= limit:
             self._handle(messages)
             return False

@@ -26,7 +26,7 @@ __all__ = ["ForwardAnswer", "PromiseBase", "PromiseCap", "QueuedAnswer"]
 
 
 class PromiseBase(Cap):
-    """The base class of promises: a target and its watchers."""
+    """The base class of promises, which holds the resolved target and the callbacks that wait for it."""
 
     __slots__ = ("_agenda", "_watchers", "target")
 
@@ -142,7 +142,10 @@ class QueuedAnswer(Answer):
         self.unwanted = False
 
     def link(self, inner: Answer) -> None:
-        """Settle with the outcome of `inner`, and redirect pipelined promises to `inner` immediately."""
+        """Make this answer complete with the outcome of `inner`.
+
+        The pipelined promises of this answer are redirected to `inner` immediately.
+        """
         if inner.depends_on(self):
             self.settle(None, cycle_error())
             return
@@ -186,7 +189,7 @@ class QueuedAnswer(Answer):
         return self._abandon()
 
     def _abandon(self) -> Answer | None:
-        """Settle as cancelled; return the answer to cancel next."""
+        """Complete this answer as cancelled. Return the next answer to cancel, if any."""
         if self._inner is None:
             self.settle(None, CallCancelledError("the call was cancelled"))
         return self._inner

@@ -60,7 +60,7 @@ def accept_refused_error() -> FailedError:
 
 
 class _Provision:
-    """The parts of one handoff that have arrived.
+    """The host's record of the messages that have arrived for one handoff.
 
     Attributes:
         cap: the capability, after the `Provide`.
@@ -80,7 +80,7 @@ class _Provision:
 
 
 class Provisions:
-    """The open provisions of one vat."""
+    """The capabilities that this vat has been asked to provide to third parties in open handoffs."""
 
     def __init__(self, network: Network) -> None:
         self.network = network

@@ -87,7 +87,10 @@ class Question(Answer):
         self._used.add(path)
 
     def settle_tail(self) -> None:
-        """Release the listeners of a tail call. Its promises stay addressed to the peer, and keep working."""
+        """Notify the listeners of a tail call that its results were redirected.
+
+        The call's pipelined promises still send their calls to the peer, and keep working.
+        """
         pipes, self._pipes = self._pipes, None
         self.settle(None, CallCancelledError("the results were redirected by a tail call"))
         self._pipes = pipes
@@ -107,7 +110,10 @@ class Question(Answer):
         return False
 
     def _promises(self) -> list[PipelinedCap]:
-        """Remove and return the pipelined promises to resolve: those that are held or were called."""
+        """Remove and return the pipelined promises that must be resolved.
+
+        These are the promises that are still referenced, or through which calls were sent.
+        """
         pipes, self._pipes = self._pipes, None
         if pipes is None:
             return []
@@ -161,9 +167,10 @@ class Question(Answer):
                 self.content.caps[index] = self._resolve(cap, target)
 
     def _embargo_content(self) -> None:
-        """Put the embargoed promises into the results, so that their readers keep the order of calls.
+        """Replace the capabilities in the results by their embargoed promises, to preserve call order.
 
-        Otherwise a call on a capability in the results would overtake those that the peer still reflects.
+        Otherwise a new call on a result capability could overtake earlier calls that the peer is still
+        sending back.
         """
         if self.content is None or not self._ends:
             return
@@ -177,7 +184,7 @@ class Question(Answer):
         self.content = content
 
     def adopt_outcome(self, inner: Answer) -> None:
-        """Take the outcome of a call that the peer made to this side."""
+        """Complete this question with the outcome of `inner`, a call that the peer made to this vat."""
         if inner.depends_on(self):
             self.settle(None, cycle_error())
             return

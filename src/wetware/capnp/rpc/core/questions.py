@@ -146,7 +146,10 @@ class Questions:
             self._end(question)
 
     def end_tail(self, question: Question) -> None:
-        """Finish a tail call after its caller has finished, as soon as no pipelined promise is referenced."""
+        """Send the `Finish` for a tail call whose original caller has finished.
+
+        The `Finish` is delayed until none of the call's pipelined promises is referenced.
+        """
         question.settle_tail()
         if not question.on_promise_collected(lambda _: self._connection.agenda.post(self.end_tail, question)):
             self.finish(question)
@@ -185,9 +188,10 @@ class Questions:
         self._end(question)
 
     def drop_unreferenced(self, number: int, *, release_params: bool) -> bool:
-        """Remove an unreferenced question when its `Return` arrives; return whether it was removed.
+        """Remove a question when its `Return` arrives, if nothing refers to the question any more.
 
-        Such a call served only for pipelining, so its result capabilities are not imported.
+        Such a call was made only for pipelining, so the capabilities in its results are not imported. Return
+        whether the question was removed.
         """
         question = self.entries.get(number)
         if question is None or not question.is_unreferenced:

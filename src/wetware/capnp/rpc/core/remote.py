@@ -73,7 +73,7 @@ class ImportCap(Cap):
 
 
 class RemotePromise(PromiseBase):
-    """The base class of promises of the peer.
+    """The base class of promises that the peer will resolve.
 
     Attributes:
         used: whether anything was sent through it.
@@ -104,7 +104,7 @@ class RemotePromise(PromiseBase):
         raise NotImplementedError
 
     def resolve(self, target: Cap, *, came_home: bool) -> None:
-        """Resolve to `target`. `came_home` means that the peer named a capability of this side."""
+        """Resolve the promise to `target`. `came_home` says whether `target` is hosted by this vat."""
         if self.target is not None:
             return
         if self.used and not isinstance(target, BrokenCap):

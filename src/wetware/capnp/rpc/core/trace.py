@@ -82,7 +82,7 @@ def _caps(descriptors: Sequence[Descriptor]) -> str:
 
 
 class _Formatter:
-    """Stands in for a connection, and formats the decoder's calls."""
+    """A stand-in for a connection, which formats each decoded message as text instead of handling it."""
 
     def __init__(self, names: Callable[[int, int], str] | None) -> None:
         self._names = names

@@ -64,7 +64,7 @@ TAKE_FROM_OTHER: Final = 4
 
 
 class Wire(Protocol):
-    """The destination of a connection's messages. Each method sends one message and never blocks.
+    """The interface through which a connection sends messages. No method blocks, and each sends one message.
 
     `call` and `results` raise a `WetwareError`, and send nothing, if the content cannot be sent.
     """

@@ -143,7 +143,9 @@ class MemoryBIO:
 
 
 class _PlaintextSSLSocket:
-    """The replacement for `_SSLSocket`, over a socket or buffers, with TLS terminated by the host.
+    """A replacement for `_SSLSocket` that exchanges plaintext, because the host handles the TLS.
+
+    It works over either a socket or memory buffers.
 
     Args:
         context: The SSL context.
@@ -187,7 +189,10 @@ class _PlaintextSSLSocket:
         del self._receive_buffer[: end + 4]
 
     def read(self, size: int, buffer: Any = None) -> Any:
-        """Read into `buffer` and return the count, or return the bytes. Nothing is read at EOF."""
+        """Read into `buffer` and return the byte count, or return the bytes if there is no buffer.
+
+        At EOF, zero bytes are read.
+        """
         if buffer is not None:
             size = min(size, len(buffer)) if size > 0 else len(buffer)
         if self._receive_buffer:

@@ -21,11 +21,11 @@ __all__ = ["Inflights"]
 
 
 class Inflights:
-    """A sliding window.
+    """A sliding window that limits the unacknowledged appends to one follower.
 
     Args:
-        max_messages: appends that may be under way.
-        max_bytes: bytes of data that may be under way; zero: no limit.
+        max_messages: the maximum number of appends in flight.
+        max_bytes: the maximum bytes of data in flight, or zero for no limit.
     """
 
     __slots__ = ("_bytes", "_max_bytes", "_max_messages", "_window")

@@ -70,7 +70,7 @@ class Progress:
     Args:
         match: the last index that the follower is known to hold.
         next: the index at which the next append begins.
-        inflights: the window of appends under way, empty.
+        inflights: an empty window for the appends in flight.
         learner: whether the follower is a learner.
         active: whether the follower was heard from since the last check for a quorum.
     """
@@ -173,7 +173,10 @@ class Progress:
         self.sent_commit = commit
 
     def can_bump_commit(self, commit: int) -> bool:
-        """Whether an append without entries could move the follower's commit index (rule 5)."""
+        """Whether an append without entries could advance the follower's commit index.
+
+        See rule 5 in the module docstring.
+        """
         return commit > self.sent_commit and self.sent_commit < self.next - 1
 
     # --- what is answered ---------------------------------------------------------------------------------
@@ -188,7 +191,9 @@ class Progress:
         return True
 
     def rejected(self, index: int, hint: int) -> bool:
-        """Record that the follower rejected the append after `index`. Return False if stale (rule 4).
+        """Record that the follower rejected the append that follows `index`.
+
+        Return False if the rejection is stale (rule 4 in the module docstring).
 
         Args:
             index: the entry before the rejected ones.

@@ -26,11 +26,11 @@ __all__ = ["Tracker"]
 
 
 class Tracker:
-    """Members, progress and votes.
+    """Tracks a group's members, their replication progress, and their votes.
 
     Args:
-        max_inflight_messages: the window of each follower, in appends.
-        max_inflight_bytes: and in bytes; zero: no limit.
+        max_inflight_messages: the maximum number of in-flight appends per follower.
+        max_inflight_bytes: the maximum in-flight bytes per follower, or zero for no limit.
     """
 
     __slots__ = ("_max_inflight_bytes", "_max_inflight_messages", "membership", "progress", "votes")
@@ -47,9 +47,10 @@ class Tracker:
         return Progress(match, next_index, inflights, learner=learner, active=active)
 
     def switch(self, membership: Membership, last_index: int) -> None:
-        """Switch to a membership. New members are probed from the log's end, and start as active.
+        """Switch to a new membership.
 
-        Otherwise a leader that just added them could fail its next quorum check before they could respond.
+        The leader probes each new member starting at the end of the log. New members count as active at
+        first, because the leader could otherwise fail its next quorum check before they can respond.
         """
         before = self.progress
         self.membership = membership

@@ -40,7 +40,9 @@ __all__ = ["ApplyMixin"]
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class ApplyMixin:
-    """The base class of `Member`, which supplies the declared attributes and the abstract methods.
+    """The part of `Member` that applies committed entries to the state machine.
+
+    `Member` supplies the declared attributes and implements the abstract methods.
 
     Args:
         snapshot: the log's snapshot, from which the state machine is restored first.

@@ -28,13 +28,13 @@ _REQUESTER_TICKS = 20
 
 
 class CommitNotifications:
-    """The notifications of one member, which sends them while it leads.
+    """Tells followers about new commit indexes while this member is the leader.
 
     Args:
         core: the consensus core, with `announce_commits` turned off.
 
     Attributes:
-        due: the time in seconds at which to call `send` again; None: nothing waits.
+        due: the time in seconds at which to call `send` again, or None if no notification is pending.
     """
 
     def __init__(self, core: RawNode) -> None:
@@ -44,7 +44,7 @@ class CommitNotifications:
         self.due: float | None = None
 
     def request_from(self, peer: int) -> None:
-        """Record that a peer has forwarded a request, which waits for a commit."""
+        """Record that a peer has forwarded a request, and is therefore waiting to hear about a commit."""
         self._requesters[peer] = _REQUESTER_TICKS
 
     @property

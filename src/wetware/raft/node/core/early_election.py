@@ -46,9 +46,10 @@ class EarlyElection:
         self._lost = NO_NODE  # the leader whose connection was most recently lost
 
     def leader_lost(self, leader: int) -> None:
-        """Campaign soon if the unreachable peer is the leader.
+        """Start an election soon if the peer that became unreachable is the leader.
 
-        Members that still hear the leader refuse the pre-vote, and its next message restores it as usual.
+        Members that still hear from the leader refuse the pre-vote. The leader's next message then makes this
+        member a follower again.
         """
         core = self._core
         if core.lead == leader and core.role is Role.FOLLOWER and core.id in core.conf_state.voters:
@@ -65,7 +66,11 @@ class EarlyElection:
                 self._campaign()
 
     def on_pre_vote_request(self, message: Message) -> None:
-        """React to a pre-vote request that the core has answered (invariants 2 and 3)."""
+        """Decide whether to campaign after the core has answered another member's pre-vote request.
+
+        This member campaigns if the candidate's log is older than its own (invariants 2 and 3 in the module
+        docstring).
+        """
         core = self._core
         if core.role is Role.LEADER or core.has_recent_leader_contact:
             return

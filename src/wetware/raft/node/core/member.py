@@ -171,7 +171,7 @@ class Member(ApplyMixin):
             raise RemovedError("this member was removed from its group; ask another one")
 
     def put(self, token: Any, item: Item, deadline: float) -> None:
-        """Propose an item. The outcome is an `Answer`.
+        """Propose an item. The outcome, an `Answer`, is later returned with `token` by `take_outcomes`.
 
         Raises:
             OverloadedError: too many commands are pending, or the item is too large.
@@ -200,7 +200,9 @@ class Member(ApplyMixin):
         return command
 
     def read(self, token: Any, deadline: float) -> None:
-        """Start a linearizable read barrier. The outcome is None, once the local state is current.
+        """Start a linearizable read barrier.
+
+        Once the local state is up to date, `take_outcomes` returns `token` with the outcome None.
 
         Raises:
             OverloadedError: too many reads are pending.
@@ -245,7 +247,7 @@ class Member(ApplyMixin):
         Raises:
             OverloadedError: too many bytes are waiting for the disk. No message was handled, and the peer
                 will resend them.
-            ProtocolError: one of them violates the protocol. The others were handled.
+            ProtocolError: a message violates the protocol. The other messages were handled.
         """
         if self.log.waiting_bytes > self.options.max_waiting_bytes:
             raise OverloadedError(
@@ -283,7 +285,7 @@ class Member(ApplyMixin):
     # --- work
 
     def advance(self, now: float) -> None:
-        """Do all work that is possible now."""
+        """Do all pending work that can be done without waiting."""
         self._now = now
         core = self.core
         if self.outbound.lossy:
@@ -339,7 +341,7 @@ class Member(ApplyMixin):
                 self.reads.dropped(context)
 
     def take_ready(self) -> None:
-        """Take the core's pending work and route it to the queues."""
+        """Take the core's pending `Ready`, and distribute its work to this member's queues."""
         ready = self.core.ready()
         if ready.snapshot is not None:
             self._skip_through = ready.snapshot.index
@@ -385,14 +387,20 @@ class Member(ApplyMixin):
         return bool(self._outcomes)
 
     def take_outcomes(self) -> list[tuple[Any, Any]]:
-        """Remove and return the finished tokens with their outcomes. A `WetwareError` means failure."""
+        """Remove and return the tokens of finished requests, each with its outcome.
+
+        The outcome of a failed request is a `WetwareError`.
+        """
         outcomes, self._outcomes = self._outcomes, []
         return outcomes
 
     # --- the log
 
     def next_write(self) -> WriteJob | None:
-        """Return the next log write, or None. Call its `run`, and then `written`."""
+        """Return the next write job for the log, or None.
+
+        The caller must call the job's `run` method, and then pass the job to `written`.
+        """
         return self.log.next()
 
     def written(self, job: WriteJob) -> bool:

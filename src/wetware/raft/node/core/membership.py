@@ -78,7 +78,10 @@ class MembershipQueue:
     def request_change(
         self, token: Any, node_id: int, goal: Goal, deadline: float, state: ConfState
     ) -> list[tuple[Any, WetwareError]]:
-        """Request a change. Return the tokens of a conflicting request that it overrides, with errors."""
+        """Queue a request for a membership change.
+
+        If it overrides a conflicting request, return that request's tokens, each with an error.
+        """
         known = self._requests.get(node_id)
         overridden: list[tuple[Any, WetwareError]] = []
         if known is not None and known.goal is goal and not known.undo:
@@ -146,7 +149,7 @@ class MembershipQueue:
         return late
 
     def lost_leadership(self) -> list[Any]:
-        """Remove and return all tokens, whose callers must retry with the new leader."""
+        """Remove and return the tokens of all requests, which must be retried with the new leader."""
         tokens = [token for request in self._requests.values() for token, _ in request.tokens]
         self._requests.clear()
         return tokens
@@ -160,7 +163,11 @@ def _timeout(node_id: int, request: _Request) -> MembershipTimeoutError:
 
 
 class UnacknowledgedChanges:
-    """The tokens of changes that are in effect, but cannot be acknowledged yet (invariant 7)."""
+    """The requests whose membership changes are in effect, but cannot be acknowledged yet.
+
+    A request is acknowledged once a majority of the new members knows about the change (invariant 7 in the
+    module docstring).
+    """
 
     def __init__(self) -> None:
         self._new: list[Any] = []
@@ -175,7 +182,7 @@ class UnacknowledgedChanges:
 
     @property
     def needs_entry(self) -> bool:
-        """Whether an entry must be proposed after a change."""
+        """Whether the leader must propose a further entry before the latest changes can be acknowledged."""
         return bool(self._new)
 
     def set_entry_index(self, index: int) -> None:
@@ -190,7 +197,10 @@ class UnacknowledgedChanges:
         return known
 
     def take_all(self) -> list[Any]:
-        """Remove and return all tokens, after a loss of leadership. Their changes are in effect."""
+        """Remove and return all tokens, because this member has lost leadership.
+
+        The requested changes are already in effect.
+        """
         tokens = [token for _, waiting in self._waiting for token in waiting] + self._new
         self._waiting, self._new = [], []
         return tokens

@@ -67,7 +67,10 @@ class MembershipChanges:
         return self._core.role is Role.LEADER
 
     def request_change(self, token: Any, node_id: int, goal: Goal, deadline: float) -> None:
-        """Request a change at a leader; the outcome is None, an error or `LOST_LEADERSHIP`."""
+        """Request a membership change on the leader.
+
+        The request's outcome is None on success, an error, or `LOST_LEADERSHIP`.
+        """
         if not self._is_leader():
             self._finish(token, LOST_LEADERSHIP)
             return

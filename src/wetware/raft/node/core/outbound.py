@@ -52,7 +52,7 @@ class Outbox:
         return self._bytes
 
     def push(self, message: Message) -> bool:
-        """Queue a message. Return False if others were dropped to make space."""
+        """Queue a message. Return False if older messages were dropped to make space."""
         size = message_size(message)
         self._queue.append((message, size))
         self._bytes += size
@@ -65,7 +65,7 @@ class Outbox:
         return False
 
     def _drop(self, *, appends: bool) -> None:
-        """Drop the oldest messages, or the oldest appends, until the new one fits."""
+        """Drop the oldest messages until a new message fits. With `appends`, drop only append messages."""
         count = len(self._queue) + 1
         kept: deque[tuple[Message, int]] = deque()
         for message, size in self._queue:
@@ -139,7 +139,7 @@ class Outbound:
             self.lossy.add(to)
 
     def take_peers_with_messages(self) -> dict[int, None]:
-        """Return and clear `posted`."""
+        """Return the peers that have had new messages queued since the last call."""
         posted, self.posted = self.posted, {}
         return posted
 
@@ -148,12 +148,12 @@ class Outbound:
         self.lossy.add(peer)
 
     def take_peers_with_losses(self) -> set[int]:
-        """Return and clear `lossy`."""
+        """Return the peers to which messages were lost since the last call."""
         lossy, self.lossy = self.lossy, set()
         return lossy
 
     def take_snapshots(self) -> list[Message]:
-        """Return and clear `snapshots`."""
+        """Remove and return the snapshots that are waiting to be sent."""
         snapshots, self.snapshots = self.snapshots, []
         return snapshots
 

@@ -41,7 +41,7 @@ Outcome = tuple[Any, "Answer | WetwareError"]
 @mypyc_attr(serializable=True)
 @dataclass(slots=True, eq=False)
 class _PendingCommand:
-    """One command."""
+    """A command that was submitted, and whose outcome is not known yet."""
 
     command: bytes
     """The bare command if it is in this member's own session, otherwise the data of the log entry."""
@@ -159,7 +159,7 @@ class Proposals:
     def take(self, max_bytes: int, now: float) -> list[tuple[Key, bytes]]:
         """Return the next commands to propose, with their keys, up to `max_bytes` in total.
 
-        They now count as proposed, unless they are passed to `requeue_dropped`.
+        The returned commands count as proposed, unless the caller passes them to `requeue_dropped`.
         """
         self._assign_sequence_numbers(now)
         taken: list[tuple[Key, bytes]] = []
@@ -180,7 +180,10 @@ class Proposals:
         return taken
 
     def _assign_sequence_numbers(self, now: float) -> None:
-        """Assign sequence numbers to the commands of this member's own session, or open the session."""
+        """Assign sequence numbers to the waiting commands of this member's own session.
+
+        If the member has no session yet, propose opening one instead.
+        """
         if not self._own_waiting:
             return
         own = self._own
@@ -197,7 +200,7 @@ class Proposals:
             self._stage((own.session, pending.number), pending)
 
     def requeue_dropped(self, taken: list[tuple[Key, bytes]]) -> None:
-        """Requeue commands that the core refused, and that therefore are in no log or message."""
+        """Requeue commands that the core refused. No log or message contains these commands."""
         again = {}
         for key, _ in taken:
             pending = self._pending.get(key)
@@ -208,9 +211,10 @@ class Proposals:
         self._staged = again | self._staged
 
     def leader_changed(self) -> None:
-        """Propose everything again, since proposals or their results may have been lost.
+        """Propose all pending commands again, because the proposals or their results may have been lost.
 
-        Call this after a new leader or term, or when a snapshot has skipped this member past some results.
+        Call this when the leader or term changes, or when this member has skipped entries by installing a
+        snapshot.
         """
         for key, pending in self._pending.items():
             if not pending.staged:

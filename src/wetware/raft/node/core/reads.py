@@ -39,7 +39,8 @@ class ReadQueue:
     """The pending reads of one member.
 
     Args:
-        life: a random 64-bit number, which distinguishes responses meant for an earlier run of this member.
+        life: a random 64-bit number for this run of the member, so that responses meant for an earlier run
+            can be recognized.
         max_waiting: the maximum number of pending reads.
         ask_again_after: the seconds after which a request is repeated.
     """
@@ -84,7 +85,7 @@ class ReadQueue:
         self._new.append((token, deadline))
 
     def take(self, now: float) -> bytes | None:
-        """Return the context for the next read-index request, or None if no read needs one."""
+        """Return the context that identifies the next read-index request, or None if no request is needed."""
         if not self._new:
             return None
         self._numbers += 1
@@ -151,7 +152,7 @@ class ReadQueue:
         return late
 
     def fail(self) -> list[Any]:
-        """Remove and return all tokens, because this member is stopping."""
+        """Remove and return the tokens of all pending reads, because this member is stopping."""
         waiting = [
             self._new,
             *[one.tokens for one in self._in_flight.values()],

@@ -54,7 +54,7 @@ class PendingApply:
 
 
 def snapshot_head(sessions: Sessions) -> bytes:
-    """Encode the part of a snapshot that precedes the state machine's bytes."""
+    """Encode the client sessions as the first part of a snapshot, before the state machine's bytes."""
     table = sessions.snapshot()
     return _HEADER.pack(_MAGIC, len(table)) + table
 
@@ -122,7 +122,9 @@ class Replica:
         return f"the state machine failed with {type(error).__name__}".encode("utf-8", "backslashreplace")
 
     def snapshot(self) -> Generator[Awaitable[Any], Any, Iterator[bytes | memoryview]]:
-        """Capture the sessions and the state machine, as chunks that can be read while entries are applied.
+        """Capture the sessions and the state machine, and return the snapshot as chunks.
+
+        Further entries may be applied while the chunks are being read.
 
         Raises:
             Exception: whatever the state machine raises.

@@ -70,9 +70,9 @@ class WriteJob:
     """A write to the log.
 
     Attributes:
-        light: whether it has only a commit index, which the log does not write alone. `run` can then be
-            skipped.
-        size: the bytes of its entries; infinite if it does more than write entries.
+        light: whether the job only updates the commit index. The log does not write such an update by itself,
+            so `run` can be skipped.
+        size: the size of the entries in bytes, or infinity if the job does more than write entries.
         partial: whether it writes a chunk of a snapshot.
         failure: the error from writing a snapshot chunk, which is not fatal for the member.
     """
@@ -231,7 +231,7 @@ class LogWrites:
         return WriteJob(store, save, step, light=light, size=size)
 
     def prepare_shutdown(self) -> None:
-        """Prepare for shutdown: abandon any snapshot, and hand the log the pending commit index."""
+        """Prepare for shutdown: abandon any unfinished snapshot, and pass the commit index to the log."""
         self._abandon_snapshot()
         if self._commit is not None and self._commit.commit <= self.store.last_index():
             self.store.adopt(self.store.prepare(self._asked))
@@ -307,7 +307,7 @@ class LogWrites:
         self._grown = self._saved = 0
 
     def on_snapshot_failed(self) -> None:
-        """Record a failed snapshot. It is retried when the log has grown again."""
+        """Record that taking a snapshot failed. The next attempt is made when the log has grown again."""
         self._making = self._wanted = False
         self._grown = 0
 

@@ -49,14 +49,14 @@ PROBE_INTERVAL_SECONDS: Final = 1.0
 
 
 class ThriftyReplication:
-    """Chooses the followers that one member pauses while it leads.
+    """Chooses the followers that a leader pauses, so that only a majority gets new entries immediately.
 
     Args:
         core: the consensus core.
 
     Attributes:
-        due: the time in seconds at which to check again; None: nothing waits.
-        late: seconds after which an entry that is not committed is late.
+        due: the time in seconds at which to check again, or None if no check is needed.
+        late: the timeout in seconds for committing an entry.
     """
 
     def __init__(self, core: RawNode) -> None:
@@ -107,14 +107,20 @@ class ThriftyReplication:
         return self._core.paused_followers
 
     def _record_commit_time(self, seconds: float) -> None:
-        """Record how long an entry took to commit, and update the timeout (invariant 2)."""
+        """Record how long an entry took to commit, and update the commit timeout.
+
+        See invariant 2 in the module docstring.
+        """
         off = seconds - self._mean
         self._mean += off / 8
         self._deviation += (abs(off) - self._deviation) / 4
         self.late = min(max(self._mean + 4 * self._deviation, MIN_TIMEOUT_SECONDS), MAX_TIMEOUT_SECONDS)
 
     def _voters_beyond_quorum(self, committed: int, members: ConfState) -> list[int]:
-        """Return the slowest voters that a majority does not need (invariants 1 and 3)."""
+        """Return the slowest voters, whose acknowledgements are not needed for a majority.
+
+        See invariants 1 and 3 in the module docstring.
+        """
         core, voters = self._core, members.voters
         beyond = (len(voters) - 1) // 2
         progress = core.status().progress

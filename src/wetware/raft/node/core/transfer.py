@@ -33,7 +33,7 @@ def chunks(data: bytes, size: int) -> Iterator[memoryview]:
 
 
 class SnapshotAssembler:
-    """One snapshot that is arriving."""
+    """Assembles one incoming snapshot from its chunks."""
 
     def __init__(self, head: SnapshotHead) -> None:
         self._head = head

@@ -33,7 +33,7 @@ __all__ = ["AdoptSnapshot", "LoadSnapshot", "PersistRequest", "WriteQueue"]
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class PersistRequest:
-    """A consensus step to persist, and the responses to deliver afterwards."""
+    """The Raft state and entries to persist, and the responses to deliver afterwards."""
 
     hard_state: HardState | None = None
     entries: list[Entry] = field(default_factory=list)
@@ -42,7 +42,7 @@ class PersistRequest:
 
 
 class AdoptSnapshot:
-    """A job that makes a locally taken, fully written snapshot the current one."""
+    """A job that makes a snapshot current after this member has taken it and written it to disk."""
 
     def __init__(self, file: SnapshotWriter) -> None:
         self.file = file
@@ -76,7 +76,7 @@ class WriteQueue:
         self.bytes += size
 
     def add(self, work: AdoptSnapshot | LoadSnapshot) -> None:
-        """Queue other work on the log."""
+        """Queue a job for the log other than an append."""
         self._queue.append((work, 0))
 
     def next(self) -> PersistRequest | AdoptSnapshot | LoadSnapshot | None:
@@ -112,7 +112,7 @@ class WriteQueue:
 
 
 def _replace(entries: list[Entry], later: Sequence[Entry]) -> None:
-    """Append entries, replacing those at their indexes and above."""
+    """Append the entries `later` to `entries`, replacing any entries at the same or higher indexes."""
     if later and entries:
         keep = max(later[0].index - entries[0].index, 0)
         del entries[keep:]
