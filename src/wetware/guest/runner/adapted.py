@@ -7,6 +7,7 @@ import contextvars
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
+from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.linear_algebra import raise_failures
 
 if TYPE_CHECKING:
@@ -101,6 +102,7 @@ ADAPTED: Final = {
     "_pytest.faulthandler": _without_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_synchronously,
+    "numpy": warn_of_32_bit_numpy,
     "numpy.linalg._linalg": raise_failures,
     "plotly.io._renderers": _show_plotly,
     "rich.live": _run_on_join("_RefreshThread"),

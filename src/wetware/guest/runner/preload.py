@@ -18,6 +18,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
+
 __all__ = ["LIST", "import_all", "refresh", "renew"]
 
 LIST: Final = ".imports"
@@ -66,6 +68,7 @@ def refresh() -> None:
     """Reset the per-process state of preloaded modules, if there are any."""
     if _imported:
         renew()
+        warn_of_32_bit_numpy()  # the warning at its import was discarded
 
 
 def renew() -> None:

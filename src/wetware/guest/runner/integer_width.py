@@ -1,0 +1,26 @@
+"""Warns when a program uses the package index's numpy, whose 32-bit integers overflow in silence."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from typing import Any, Final
+
+__all__ = ["WARNING", "warn_of_32_bit_numpy"]
+
+WARNING: Final = (
+    "warning: this numpy's default integer is int32, so values above 2,147,483,647 overflow silently: "
+    'pass dtype="int64", or install wetware-data on the host for a numpy with 64-bit integers'
+)
+
+
+def warn_of_32_bit_numpy(_module: object = None) -> None:
+    """Print the warning if such a numpy has been imported.
+
+    It bypasses `warnings`, whose filters would either hide it or turn it into a failed import.
+    """
+    numpy: Any = sys.modules.get("numpy")
+    # The program's own module named numpy may have none of these attributes.
+    with contextlib.suppress(AttributeError, TypeError, OSError, ValueError):
+        if numpy.int_ is numpy.int32:
+            sys.stderr.write(f"{WARNING}\n")
