@@ -168,10 +168,15 @@ inline void untangle(Tile<double> &sums) {
 template <class T>
 __attribute__((noinline)) void multiply_tile(int depth, const T *a, const T *b, T *tile) {
   Tile<T> sums = {};
-  _Pragma("GCC unroll 1") for (; depth; depth -= STEPS_PER_ITERATION) {
-    UNROLLED for (int s = 0; s < STEPS_PER_ITERATION; s++) accumulate(a + s * TILE_ROWS<T>, b + s * TILE_COLUMNS, sums);
+  _Pragma("GCC unroll 1") for (;;) {
+    UNROLLED for (int s = 0; s < STEPS_PER_ITERATION; s++) {
+      accumulate(a + s * TILE_ROWS<T>, b + s * TILE_COLUMNS, sums);
+      // Without a branch between the steps, all their loads come first, and overflow the registers.
+      if (--depth == 0) goto done;
+    }
     a += STEPS_PER_ITERATION * TILE_ROWS<T>, b += STEPS_PER_ITERATION * TILE_COLUMNS;
   }
+done:
   untangle(sums);
   UNROLLED for (int j = 0; j < TILE_COLUMNS; j++) UNROLLED for (int v = 0; v < 2; v++)
     Simd<T>::store(tile + j * TILE_ROWS<T> + v * Simd<T>::LANES, sums[j][v]);
