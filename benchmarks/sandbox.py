@@ -177,6 +177,8 @@ async def neighbours(report, quick):
 SETUPS = {
     "numpy": """
 a, m, i = random.random(1_000_000), random.random((300, 300)), random.integers(0, 1000, 1_000_000)
+large = random.random((1000, 1000))
+single, large_single, definite = m.astype("float32"), large.astype("float32"), m @ m.T + np.eye(300)
 """,
     "pandas": """
 import io
@@ -198,7 +200,16 @@ OPERATIONS = {
         "twice and one more": "a * 2 + 1",
         "sort": "np.sort(a)",
         "product of 300x300": "m @ m",
+        "product of 300x300, float32": "single @ single",
+        "dot of 1000x1000": "np.dot(large, large)",
+        "dot of 1000x1000, float32": "np.dot(large_single, large_single)",
         "inverse of 300x300": "np.linalg.inv(m)",
+        "inverse of 300x300, float32": "np.linalg.inv(single)",
+        "solve of 1000x1000": "np.linalg.solve(large, large[0])",
+        "Cholesky of 300x300": "np.linalg.cholesky(definite)",
+        "QR of 300x300": "np.linalg.qr(m)",
+        "eigh of 300x300": "np.linalg.eigh(definite)",
+        "SVD of 300x300": "np.linalg.svd(m)",
         "cumulative sum": "np.cumsum(a)",
         "where": "np.where(a > 0.5, a, -a)",
         "unique of integers": "np.unique(i)",

@@ -1,4 +1,4 @@
-"""Random array and table expressions give the same results in the sandbox as with the host's packages."""
+"""Random array and table expressions give the same values and dtypes in the sandbox as on the host."""
 
 import random
 
@@ -14,8 +14,8 @@ COUNT = 10_000
 ARRAYS = {
     "f": "np.random.default_rng(1).normal(size=(4, 5)).round(3)",
     "g": "np.random.default_rng(2).uniform(0.5, 3, size=5).round(3)",
-    "i": "np.random.default_rng(3).integers(-9, 9, (4, 5), dtype='int64')",
-    "j": "np.random.default_rng(4).integers(1, 9, 5, dtype='int64')",
+    "i": "np.random.default_rng(3).integers(-9, 9, (4, 5))",
+    "j": "np.random.default_rng(4).integers(1, 9, 5)",
     "b": "np.random.default_rng(5).integers(0, 2, (4, 5)).astype(bool)",
 }
 BINARY = ("+", "-", "*", "<", ">=", "==", "!=")
@@ -34,7 +34,7 @@ for text in expressions:
         value = np.asarray(eval(text, names))
         if value.dtype.kind == "f":
             value = np.round(value, 9) + 0.0  # of two equal zeros, either sign may be found
-        found.append(f"{value.dtype.kind} {value.tolist()}")
+        found.append(f"{value.dtype} {value.tolist()}")
     except Exception as error:
         found.append(type(error).__name__)
 found
@@ -55,11 +55,11 @@ import numpy as np, pandas as pd
 warnings.simplefilter("ignore")
 chance = np.random.default_rng(1)
 t = pd.DataFrame({
-    "a": chance.integers(-9, 9, 30, dtype="int64"),
+    "a": chance.integers(-9, 9, 30),
     "b": chance.normal(size=30).round(3),
     "c": chance.choice(["tea", "milk", "", "Bread"], 30),
     "d": pd.date_range("2024-02-27", periods=30, freq="7h"),
-    "e": chance.integers(0, 2, 30, dtype="int64").astype(bool),
+    "e": chance.integers(0, 2, 30).astype(bool),
 })
 t.loc[::7, "b"] = np.nan
 u = pd.DataFrame({"c": ["tea", "milk", "rice"], "g": [1.5, 2.5, 3.5]})
@@ -67,7 +67,7 @@ u = pd.DataFrame({"c": ["tea", "milk", "rice"], "g": [1.5, 2.5, 3.5]})
 def told(value):
     if isinstance(value, (pd.Series, pd.DataFrame)):
         kinds = value.dtypes if isinstance(value, pd.DataFrame) else [value.dtype]
-        names = [str(getattr(kind, "kind", kind)) for kind in kinds]
+        names = [str(kind) for kind in kinds]
         return " ".join([*names, value.to_json(orient="split", double_precision=8, date_format="iso")])
     return f"{value:.8g}" if isinstance(value, float) else str(value)
 
@@ -181,7 +181,7 @@ def of_arrays(chance):
     ids=["numpy", "pandas"],
 )
 async def test_random_expressions_match_native_results(node, package, source, made, given):
-    if package == "pandas" and data_package.folder() is None:
+    if data_package.folder() is None:
         pytest.skip("wetware-data is not installed: python3 make.py data")
     chance = random.Random(7)
     expressions = [made(chance) for _ in range(COUNT)]
