@@ -54,6 +54,8 @@ SUITES = {
 }
 EXPECTED = tomllib.loads((Path(__file__).parent / "expected_failures.toml").read_text())
 INTP = re.compile(rb"""((?:\bnp\.|["'])u?)intp\b""")
+LONG = re.compile(rb"""(\bnp\.|["'])l(?:ong)?(?=["']|(?<=\.long)\b)""")
+"""The C type `long`, which `RandomState` returns upstream."""
 AT_ONCE = 2
 RUN = """
 import importlib, pytest
@@ -90,7 +92,8 @@ def fetch_tests(package, folder):
             folder, [name for name in wheel.namelist() if "/tests/" in name or "conftest" in name]
         )
     for path in folder.rglob("*.py"):
-        path.write_bytes(INTP.sub(rb"\1int64", path.read_bytes()))
+        source = INTP.sub(rb"\1int64", path.read_bytes())
+        path.write_bytes(LONG.sub(rb"\1int64", source) if "randomstate" in path.name else source)
     return folder / package
 
 
