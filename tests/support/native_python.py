@@ -31,7 +31,7 @@ def run(source, values):
     done = subprocess.run(
         [sys.executable, "-c", program],
         input=json.dumps(values),
-        env=os.environ | {"PYTHONPATH": str(folder())},
+        env=os.environ | {"PYTHONPATH": str(folder()), "OPENBLAS_NUM_THREADS": "1"},
         stdout=subprocess.PIPE,
         text=True,
         check=True,
