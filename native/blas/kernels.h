@@ -168,7 +168,7 @@ inline void untangle(Tile<double> &sums) {
 template <class T>
 __attribute__((noinline)) void multiply_tile(int depth, const T *a, const T *b, T *tile) {
   Tile<T> sums = {};
-  _Pragma("GCC unroll 1") for (;;) {
+  _Pragma("GCC unroll 1") while (true) {
     UNROLLED for (int s = 0; s < STEPS_PER_ITERATION; s++) {
       accumulate(a + s * TILE_ROWS<T>, b + s * TILE_COLUMNS, sums);
       // Without a branch between the steps, all their loads come first, and overflow the registers.
