@@ -20,12 +20,20 @@ __all__ = ["mcp"]
 
 @click.command(epilog="Example: ww mcp --memory 128MiB --package jinja2")
 @click.option("--package", multiple=True, help="A package that snippets may import. Repeatable.")
+@click.option("--import", "imports", multiple=True, help="A module to preload for all snippets. Repeatable.")
 @click.option("--keep", is_flag=True, help="Save sessions and resume them after a restart (see ww session).")
 @dir_option
 @network_options
 @leash_option
 @limit_options
-def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **options: Any) -> SilentResult:  # noqa: A002 - as `run`
+def mcp(
+    *,
+    package: tuple[str, ...],
+    imports: tuple[str, ...],
+    keep: bool,
+    dir: tuple[Grant, ...],  # noqa: A002 - as `run`
+    **options: Any,
+) -> SilentResult:
     """Serve the run_python tool to an agent over the Model Context Protocol, on stdin and stdout.
 
     Snippets can access only what you grant here. The limits apply to each snippet.
@@ -50,6 +58,8 @@ def mcp(*, package: tuple[str, ...], keep: bool, dir: tuple[Grant, ...], **optio
             dirs = [Directory(grant.host, grant.guest, writable=grant.writable) for grant in dir]
             limits = Limits.of(limits_of(options))
             given: Any = {"packages": package, "dirs": dirs, "limits": limits, "http": http, "tcp": tcp}
+            if imports:
+                given["imports"] = imports
             if objects:
                 given["capabilities"] = {name: leash for name, (leash, _) in objects.items()}
             await server(node, network, describe_objects(objects), keep=keep, **given).run_stdio_async()
