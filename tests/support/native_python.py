@@ -1,4 +1,4 @@
-"""Runs the host's own numpy and pandas, for comparison with those in the sandbox."""
+"""Runs the host's own numpy, pandas or other packages, for comparison with those in the sandbox."""
 
 import json
 import os
@@ -11,18 +11,18 @@ PACKAGES = ("numpy==2.4.6", "pandas==3.1.2")
 INSTALL_DIR = Path(__file__).parents[2] / "build" / "native"
 
 
-def folder():
+def folder(packages=PACKAGES):
     """Return the folder with the packages, installing them on first use."""
-    place = INSTALL_DIR / "-".join((*PACKAGES, f"{sys.version_info.minor}"))
+    place = INSTALL_DIR / "-".join((*packages, f"{sys.version_info.minor}"))
     if not place.exists():
         place.parent.mkdir(parents=True, exist_ok=True)
         pip = [sys.executable, "-m", "pip", "install", "-q", "--disable-pip-version-check"]
-        subprocess.run([*pip, "--target", f"{place}.new", *PACKAGES], check=True)
+        subprocess.run([*pip, "--target", f"{place}.new", *packages], check=True)
         Path(f"{place}.new").rename(place)
     return place
 
 
-def run(source, values):
+def run(source, values, packages=PACKAGES):
     """Run source with these plain-data variables, and return its variable `found`."""
     program = (
         f"import json, sys\nglobals().update(json.load(sys.stdin))\n{source}\n"
@@ -31,7 +31,7 @@ def run(source, values):
     done = subprocess.run(
         [sys.executable, "-c", program],
         input=json.dumps(values),
-        env=os.environ | {"PYTHONPATH": str(folder()), "OPENBLAS_NUM_THREADS": "1"},
+        env=os.environ | {"PYTHONPATH": str(folder(packages)), "OPENBLAS_NUM_THREADS": "1"},
         stdout=subprocess.PIPE,
         text=True,
         check=True,

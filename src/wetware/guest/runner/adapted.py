@@ -7,6 +7,7 @@ import contextvars
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
+from wetware.guest.runner import figures
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 from wetware.guest.runner.linear_algebra import raise_failures
 
@@ -98,6 +99,7 @@ ADAPTED_STANDARD: Final = {
 """The patch for each module of the standard library, by name."""
 
 ADAPTED: Final = {
+    **figures.ADAPTED,
     "_pytest.capture": _capture_in_python,
     "_pytest.faulthandler": _without_fault_handler,
     "altair": _show_altair,

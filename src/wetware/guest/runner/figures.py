@@ -1,0 +1,110 @@
+"""Displays matplotlib, seaborn and pillow images as a notebook does.
+
+Invariants:
+
+1. `plt.show()` displays each open figure once, and the next plot starts a new figure.
+2. Until then a shown figure stays current. Scripts written for servers, where `plt.show()` does nothing,
+   often call `plt.savefig()` or `plt.gca()` after it, and would otherwise silently get an empty figure.
+"""
+
+from __future__ import annotations
+
+import functools
+import io
+import sys
+import weakref
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.guest import display
+
+if TYPE_CHECKING:
+    from types import FrameType, ModuleType
+
+__all__ = ["ADAPTED"]
+
+_NON_DRAWING_FUNCTIONS: Final = frozenset({"gca", "savefig"})
+"""The functions of pyplot that use the current figure, but do not start a plot."""
+
+_shown: Final[weakref.WeakSet[Any]] = weakref.WeakSet()
+
+
+def _png(figure: Any) -> bytes:
+    """Render a figure, including legends and labels that extend beyond its edges."""
+    with io.BytesIO() as file:
+        figure.savefig(file, format="png", dpi="figure", bbox_inches="tight")
+        return file.getvalue()
+
+
+def _show(figure: Any, *_arguments: object, **_options: object) -> None:
+    display.show(figure)
+    _shown.add(figure)
+
+
+def _starts_a_plot(frame: FrameType | None, pyplot: ModuleType) -> bool:
+    """Return whether a caller of `gcf` is a plotting library, rather than the user's own code."""
+    while frame and frame.f_globals is vars(pyplot) and frame.f_code.co_name in _NON_DRAWING_FUNCTIONS:
+        frame = frame.f_back
+    return bool(frame and frame.f_globals.get("__package__"))
+
+
+def _adapt_pyplot(module: ModuleType) -> None:
+    pyplot: Any = module
+    current_figure, new_figure = pyplot.gcf, pyplot.figure
+
+    def close_shown() -> None:
+        for each in list(_shown):
+            pyplot.close(each)
+        _shown.clear()
+
+    @functools.wraps(pyplot.show)
+    def show(*_arguments: object, **_options: object) -> None:
+        managers = sys.modules["matplotlib._pylab_helpers"].Gcf.get_all_fig_managers()
+        for manager in sorted(managers, key=lambda each: each.num):
+            each = manager.canvas.figure
+            if each not in _shown and len(each.get_children()) > 1:  # the first child is the background
+                _show(each)
+
+    @functools.wraps(current_figure)
+    def gcf() -> Any:
+        if _shown and _starts_a_plot(sys._getframe(1), module):  # noqa: SLF001 - there is no public way
+            close_shown()
+        return current_figure()
+
+    @functools.wraps(new_figure)
+    def figure(num: Any = None, *arguments: Any, **options: Any) -> Any:
+        if hasattr(num, "savefig"):  # an existing figure is made current again
+            _shown.discard(num)
+        close_shown()
+        return new_figure(num, *arguments, **options)
+
+    vars(module).update(show=show, gcf=gcf, figure=figure)
+
+
+def _adapt_figure(module: ModuleType) -> None:
+    module.Figure._repr_png_ = _png
+    module.Figure.show = _show
+
+
+def _adapt_axes(module: ModuleType) -> None:
+    """Display the figure of an `Axes`, which is what pandas and seaborn return."""
+    module.Axes._repr_png_ = lambda axes: _png(axes.get_figure(root=True))
+
+
+def _adapt_seaborn(module: ModuleType) -> None:
+    for grid in (module.Grid, module.JointGrid):
+        grid._repr_png_ = lambda self: _png(self.figure)
+
+
+def _adapt_pillow(module: ModuleType) -> None:
+    """Replace `Image.show`, which starts a viewer."""
+    module.Image.show = display.show
+
+
+ADAPTED: Final = {
+    "matplotlib.axes._axes": _adapt_axes,
+    "matplotlib.figure": _adapt_figure,
+    "matplotlib.pyplot": _adapt_pyplot,
+    "PIL.Image": _adapt_pillow,
+    "seaborn.axisgrid": _adapt_seaborn,
+}
+"""The patch for each module, by name."""

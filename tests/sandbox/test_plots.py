@@ -1,0 +1,160 @@
+"""matplotlib, pillow and seaborn in the sandbox: displayed figures, exact pixels, and damaged files."""
+
+import base64
+import struct
+from pathlib import Path
+
+import native_python
+import pytest
+
+from wetware import Limits
+from wetware.cli import mcp_server
+from wetware.wasm.python import data_package
+
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.timeout(3600),
+    pytest.mark.skipif(
+        "matplotlib" not in data_package.wheels(),
+        reason="matplotlib is not installed: python3 make.py data plots",
+    ),
+]
+
+PYPLOT = {"packages": ["matplotlib"], "imports": ["matplotlib.pyplot"]}
+LIMITS = Limits(memory="1GiB", deadline="30m")
+NATIVE_PACKAGES = ("matplotlib==3.11.2", "pillow==13.0.0", "numpy==2.4.6")
+PICTURES = (Path(__file__).parent / "plot_gallery.py.txt").read_text(encoding="utf-8")
+
+
+async def run(node, source, **options):
+    result = await node.run(f"import matplotlib.pyplot as plt\n{source}", limits=LIMITS, **PYPLOT | options)
+    assert (result.ok, result.stderr) == (True, ""), result.reason
+    return result
+
+
+def sizes(result):
+    """Return the width and height of each displayed PNG image."""
+    return [struct.unpack(">II", forms["image/png"][16:24]) for forms in result.display]
+
+
+@pytest.mark.parametrize(
+    ("source", "images"),
+    [
+        ("plt.plot([1, 2]); plt.show()", 1),
+        ("plt.plot([1, 2]); plt.show(); plt.show()", 1),
+        ("plt.plot([1]); plt.figure(); plt.plot([2]); plt.show()", 2),
+        ("figure, axes = plt.subplots(); figure", 1),
+        ("figure, axes = plt.subplots(); axes", 1),
+        ("figure, axes = plt.subplots(); figure.show(); plt.show()", 1),
+        ("plt.switch_backend('svg'); plt.plot([1, 2]); plt.show()", 1),
+        ("plt.figure(); plt.show()", 0),
+        ("plt.plot([1, 2]);", 0),
+        ("from PIL import Image; Image.new('RGB', (9, 9)).show()", 1),
+    ],
+)
+async def test_figures_are_displayed(node, source, images):
+    assert len(sizes(await run(node, source))) == images
+
+
+async def test_plot_after_show_starts_a_new_figure(node):
+    second = "plt.bar([1], [2]); plt.show()"
+    both, alone = await run(node, f"plt.plot([1, 2]); plt.show(); {second}"), await run(node, second)
+    assert both.display[1:] == alone.display
+
+
+async def test_shown_figure_can_still_be_saved_and_inspected(node):
+    source = "plt.plot([1, 2]); plt.savefig('a.png'); plt.show(); plt.savefig('b.png'); len(plt.gca().lines)"
+    result = await run(node, source)
+    assert (result.value, result.files["b.png"]) == (1, result.files["a.png"])
+
+
+@pytest.mark.parametrize("options", [{}, {"imports": []}])
+async def test_only_the_saved_figure_is_returned_from_any_directory(node, options):
+    source = "import os; os.mkdir('out'); os.chdir('out'); plt.title('$x^2$'); plt.savefig('a.png')"
+    assert list((await run(node, source, **options)).files) == ["out/a.png"]
+
+
+async def test_figure_is_an_image_over_mcp(node):
+    mcp = pytest.importorskip("mcp")
+    await node.prepare(**PYPLOT)
+    async with mcp.Client(mcp_server.server(node, **PYPLOT)) as client:
+        source = "import matplotlib.pyplot as plt; plt.plot([1, 2]); plt.show()"
+        _, image = (await client.call_tool("run_python", {"source": source})).content
+    assert (image.mime_type, base64.b64decode(image.data)[:4]) == ("image/png", b"\x89PNG")
+
+
+async def test_pandas_and_seaborn_plots_are_displayed(node):
+    source = """import pandas, seaborn
+table = pandas.DataFrame({"x": [1, 2, 3, 4], "y": [1, 4, 9, 7], "kind": list("aabb")})
+table.plot(x="x", y="y"); plt.show()
+seaborn.heatmap(table[["x", "y"]].corr(), annot=True); plt.show()
+seaborn.histplot(table, x="y", kde=True); plt.show()
+seaborn.relplot(table, x="x", y="y", col="kind")"""
+    result = await run(node, source, packages=["seaborn"], imports=["seaborn"])
+    assert [width > 1.6 * height for width, height in sizes(result)] == [False, False, False, True]
+
+
+async def test_pictures_have_the_same_pixels_as_on_the_host(node):
+    inside = (await run(node, f"{PICTURES}\nfound")).value
+    assert inside == native_python.run(PICTURES, {}, NATIVE_PACKAGES)
+
+
+DAMAGE = """
+import io, random, warnings
+from PIL import Image, ImageDraw, ImageFont
+from matplotlib import font_manager, ft2font
+warnings.simplefilter("ignore")
+Image.MAX_IMAGE_PIXELS = 1 << 20
+chance, errors = random.Random(1), {}
+
+def try_damaged(name, content, use):
+    use(content)
+    errors[name] = 0
+    for attempt in range(60):
+        damaged = bytearray(content[: chance.randrange(len(content))] if attempt % 3 == 0 else content)
+        for _ in range(chance.choice([1, 5, 40]) if damaged else 0):
+            within = min(len(damaged), chance.choice([300, 1 << 20]))
+            damaged[chance.randrange(within)] = chance.randrange(256)
+        try:
+            use(bytes(damaged))
+        except Exception:
+            errors[name] += 1
+
+def draw_with_matplotlib(content):
+    font = ft2font.FT2Font(io.BytesIO(content))
+    font.set_size(12, 72)
+    font.set_text("Quiz 123")
+    font.draw_glyphs_to_bitmap()
+
+def draw_with_pillow(content):
+    font = ImageFont.truetype(io.BytesIO(content), 20)
+    ImageDraw.Draw(Image.new("L", (99, 30))).text((0, 0), "Quiz 123", font=font)
+
+picture = Image.effect_mandelbrot((48, 48), (-2, -1, 1, 1), 50).convert("RGB")
+for form in ("png", "jpeg", "gif", "bmp", "tiff", "webp", "tga", "pcx", "ico"):
+    picture.save(file := io.BytesIO(), form)
+    try_damaged(form, file.getvalue(), lambda content: Image.open(io.BytesIO(content)).load())
+font = open(font_manager.findfont("cmr10"), "rb").read()
+try_damaged("font in matplotlib", font, draw_with_matplotlib)
+try_damaged("font in pillow", font, draw_with_pillow)
+errors
+"""
+
+
+async def test_damaged_images_and_fonts_raise_exceptions(node):
+    errors = (await run(node, DAMAGE)).value
+    assert len(errors) == 11
+    assert all(errors.values()), errors
+
+
+@pytest.mark.parametrize(
+    ("source", "error"),
+    [
+        ("import matplotlib.tri; matplotlib.tri.Triangulation([0, 1, 2], [0, 1, 2])", "RuntimeError"),
+        ("plt.figure(figsize=(200, 200)).savefig('large.png')", "MemoryError"),
+        ("open('a.ttf', 'w').close(); plt.matplotlib.font_manager.get_font('a.ttf')", "RuntimeError"),
+    ],
+)
+async def test_native_errors_become_python_exceptions(node, source, error):
+    result = await run(node, f"try: {source}\nexcept Exception as error: print(type(error).__name__)")
+    assert result.stdout == f"{error}\n"
