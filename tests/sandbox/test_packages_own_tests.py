@@ -100,7 +100,7 @@ def fetch_tests(package, folder):
 def is_expected(package, test, text):
     return any(
         any(fnmatch(test, each) for each in entry.get("tests", ["*"])) and entry.get("says", "") in text
-        for entry in EXPECTED[package]
+        for entry in EXPECTED.get(package, ())
     )
 
 

@@ -1,0 +1,87 @@
+"""Runs parts of matplotlib's and pillow's own tests in the sandbox. All pass except the listed failures."""
+
+import asyncio
+import json
+import tarfile
+from typing import NamedTuple
+
+import pytest
+from builder.download import download
+from builder.recipe import read_recipes
+from builder.workspace import Workspace
+from test_packages_own_tests import is_expected
+
+from wetware import Dir, Limits
+from wetware.wasm.python import data_package
+
+pytestmark = [pytest.mark.nightly, pytest.mark.timeout(7200)]
+
+
+class Suite(NamedTuple):
+    """A package's tests: their folder in its source archive, the files to run, and the minimum passes."""
+
+    folder: str
+    names: str
+    passes: int
+
+
+# Only the parts closest to the native modules. matplotlib compares its pictures with reference images.
+SUITES = {
+    "matplotlib": Suite("lib/matplotlib/tests", "agg ft2font path png simplification triangulation", 200),
+    "pillow": Suite(
+        "Tests",
+        """file_bmp file_gif file_jpeg file_png file_tiff file_webp font_crash sgi_crash image_convert
+        image_filter image_resample image_transform imagedraw imagefont imagemorph lib_pack""",
+        1000,
+    ),
+}
+RUN = """
+import os, pytest
+
+class Results:
+    passed, failed = 0, {}
+
+    def pytest_runtest_logreport(self, report):
+        self.passed += report.passed and report.when == "call"
+        self.pytest_collectreport(report)
+
+    def pytest_collectreport(self, report):
+        if report.failed:
+            self.failed[report.nodeid] = str(report.longrepr)[-400:]
+
+os.chdir("/source")
+results = Results()
+options = "-q -p no:cacheprovider --assert=plain -W ignore --tb=line --basetemp=/source/tmp".split()
+pytest.main([*paths, *options], plugins=[results])
+results.passed, results.failed
+"""
+
+
+def unpack_tests(package, target):
+    """Unpack a package's tests from the source archive that its recipe pins."""
+    archive = download(read_recipes()[package].source[0], Workspace.from_environment().root / "downloads")
+    with tarfile.open(archive) as tar:
+        for member in tar:
+            _, found, inside = member.name.partition(f"/{SUITES[package].folder}/")
+            if found and member.isfile():
+                tar.extract(member.replace(name=f"Tests/{inside}"), target, filter="data")
+
+
+@pytest.mark.parametrize("package", SUITES)
+async def test_upstream_suite_has_only_expected_failures(node, package, tmp_path):
+    if package not in data_package.wheels():
+        pytest.skip(f"{package} is not installed: python3 make.py data plots")
+    await asyncio.to_thread(unpack_tests, package, tmp_path)
+    result = await node.run(
+        RUN,
+        packages=[package, "pytest"],
+        values={"paths": [f"Tests/test_{name}.py" for name in SUITES[package].names.split()]},
+        dirs=[Dir(str(tmp_path), "/source", writable=True)],
+        limits=Limits(memory="3GiB", deadline="1h", output="64MiB"),
+    )
+    assert result.ok, (result.reason, result.stdout[-2000:], result.stderr[-2000:])
+    passed, failed = result.value
+    (tmp_path / "failed.json").write_text(json.dumps({"passed": passed, "failed": failed}, indent=1))
+    unexpected = sorted(test for test, text in failed.items() if not is_expected(package, test, text))
+    assert not unexpected, f"{tmp_path / 'failed.json'} says how they fail"
+    assert passed > SUITES[package].passes, result.stdout[-2000:]
