@@ -215,6 +215,35 @@ chatty, looping = start(chatter), start(asyncio.run, waiting(), daemon=True)"""
         assert (result.reason.which, python.alive) == ("deadline", True)
 
 
+@pytest.mark.slow
+@BOTH_WAYS
+async def test_timeout_interrupts_blocking_calls_and_keeps_the_interpreter(node, where, monkeypatch):
+    monkeypatch.setattr("wetware.sandbox.interpreter.INTERRUPT_GRACE_SECONDS", 30)  # for a busy machine
+    source = """
+import fcntl, multiprocessing, sqlite3
+held = open("lock", "w"); fcntl.flock(held, fcntl.LOCK_EX)
+empty, full = os.pipe(), os.pipe()
+first, second = (sqlite3.connect("a.db", timeout=60) for _ in range(2)); first.execute("begin exclusive")"""
+    waits = [
+        "fcntl.flock(open('lock'), fcntl.LOCK_EX)",
+        "os.read(empty[0], 1)",
+        "while True: os.write(full[1], bytes(100_000))",
+        "second.execute('begin exclusive')",
+        "time.sleep(600)",
+    ]
+    joins = ["spinner.join()", "pool.join()"]
+    spin = f"{SPIN}spinner = start(spin, daemon=True)\n"
+    spin += "pool = multiprocessing.Pool(1); pool.apply_async(time.sleep, [600]); pool.close()"
+    async with node.interpreter(**where) as python:
+        for setup, calls in ((PRELUDE + source, waits), (spin, waits + joins)):
+            assert (await python.run(setup)).ok
+            for call in calls:
+                result = await python.run(call, timeout=0.05)
+                # SQLite cannot be interrupted, but skips the rest of its wait.
+                stopped = "KeyboardInterrupt" in result.stderr or "database is locked" in result.stderr
+                assert (call, python.alive, stopped) == (call, True, True)
+
+
 @BOTH_WAYS
 async def test_saving_ends_idle_workers_and_refuses_other_threads(node, where):
     source = """
@@ -279,3 +308,26 @@ print(mine, 1 <= len(started) <= 2)"""
     ]
     assert result.stderr.count("nothing runs in parallel") == 1
     assert result.stderr.startswith("<snippet>:9: RuntimeWarning")
+
+
+async def test_process_pools_set_up_workers_as_on_linux(node):
+    source = """
+import multiprocessing, signal
+from concurrent.futures import ProcessPoolExecutor
+def set_up(items, lock):
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    items.append(1); copies.append((items, lock is shared))
+mine, copies, shared, handler = [], [], threading.Lock(), signal.getsignal(signal.SIGINT)
+for kind in (multiprocessing.Pool, lambda size, *more: ProcessPoolExecutor(size, None, *more)):
+    for initializer in ((set_up, (mine, shared)), (signal.signal, (signal.SIGINT, signal.SIG_IGN))):
+        with kind(1, *initializer) as pool: assert list(pool.map(time.strftime, ["%%"])) == ["%"]
+print(mine, copies, signal.getsignal(signal.SIGINT) is handler)
+with ProcessPoolExecutor(1, initializer=int, initargs=["x"]) as pool:
+    print(type(pool.submit(abs, 1).exception()).__name__)
+with ThreadPoolExecutor() as pool:
+    print(type(pool.submit(signal.signal, signal.SIGINT, signal.SIG_IGN).exception()).__name__)
+    print(pool.submit(threading.get_native_id).result() != threading.current_thread().native_id)"""
+    result = await node.run(PRELUDE + source)
+    expected = ["[] [([1], True), ([1], True)] True", "BrokenProcessPool", "ValueError", "True"]
+    assert result.stdout.splitlines() == expected, result.stderr
+    assert "the state of `random`, the working directory and `sys.stdout`" in result.stderr

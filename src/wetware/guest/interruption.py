@@ -20,7 +20,7 @@ import time
 from asyncio.events import Handle
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from wetware.guest import host
+from wetware.guest import host, threads
 
 if TYPE_CHECKING:
     from types import CodeType, FrameType
@@ -39,6 +39,8 @@ _HANDLE_RUN_CODE: Final = Handle._run.__code__  # noqa: SLF001 - there is no oth
 """The function that runs each callback of an event loop."""
 _SNIPPET_RUNNER_MODULE: Final = "wetware.guest.snippets"
 _PROTECTED_PREFIXES: Final = ("wetware.", "asyncio.")
+_WAITING_MODULES: Final = frozenset({"wetware.guest.pools", "wetware.guest.runner.file_control"})
+"""Modules that replace blocking calls of the standard library. They may never return unless interrupted."""
 
 
 class Interruption:
@@ -54,6 +56,8 @@ class Interruption:
         self.active = False
         self.happened = False
         self._not_before = 0.0
+        self._has_request = False
+        self._is_polling = False
         self._task: asyncio.Task[Any] | None = None
         self._retry_timer: asyncio.TimerHandle | None = None
 
@@ -64,7 +68,7 @@ class Interruption:
 
     def begin(self) -> None:
         """Reset the state at the start of a snippet."""
-        self.happened = False
+        self.happened = self._has_request = False
         self._not_before = 0.0
         self.active = True
 
@@ -96,7 +100,7 @@ class Interruption:
 
     # --- the handler
     def _handle_signal(self, _signal: int, frame: FrameType | None) -> None:
-        if not self.active or time.monotonic() < self._not_before or not _request_pending():
+        if not self.active or time.monotonic() < self._not_before or not self._request_pending():
             return
         place, in_step = _interruptible_frame(frame)
         if self._task is not None and not self._not_before:
@@ -107,6 +111,18 @@ class Interruption:
             self._interrupt()
         else:
             self._interrupt_on_return(place.f_code)
+
+    def _request_pending(self) -> bool:
+        """Return whether the host has sent a request. During a snippet, that is always an interrupt."""
+        # Polling gives other threads a turn, in which the host triggers the handler again. If that call also
+        # polled, handlers would nest without end while another thread computes.
+        if not self._has_request and not self._is_polling:
+            self._is_polling = True
+            try:
+                self._has_request = bool(host.wait(host.STDIN_READABLE, 0))
+            finally:
+                self._is_polling = False
+        return self._has_request
 
     def _mark_interrupted(self) -> None:
         self.happened = True
@@ -125,8 +141,10 @@ class Interruption:
         events = monitoring.events
 
         def back(code: CodeType, *_position: object) -> None:
+            if not threads.is_main():  # another thread is running the same function
+                return
             monitoring.set_local_events(_MONITORING_TOOL, code, 0)
-            if self.active and time.monotonic() >= self._not_before and _request_pending():
+            if self.active and time.monotonic() >= self._not_before and self._request_pending():
                 self._interrupt()
 
         if monitoring.get_tool(_MONITORING_TOOL) is None:
@@ -134,11 +152,6 @@ class Interruption:
         for event in (events.JUMP, events.LINE):
             monitoring.register_callback(_MONITORING_TOOL, event, back)
         monitoring.set_local_events(_MONITORING_TOOL, code, events.JUMP | events.LINE)
-
-
-def _request_pending() -> bool:
-    """Return whether the host has sent a request. During a snippet, that is always an interrupt."""
-    return bool(host.wait(host.STDIN_READABLE, 0))
 
 
 def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, bool]:
@@ -154,7 +167,7 @@ def _interruptible_frame(frame: FrameType | None) -> tuple[FrameType | None, boo
         module = str(frame.f_globals.get("__name__"))
         if module == _SNIPPET_RUNNER_MODULE:
             break
-        if module.startswith(_PROTECTED_PREFIXES):
+        if module.startswith(_PROTECTED_PREFIXES) and module not in _WAITING_MODULES:
             found = None
         elif found is None:
             found = frame

@@ -4,15 +4,17 @@ Invariants:
 
 1. Functions, arguments and results are pickled, as between processes. So a worker cannot change its caller's
    arguments, and what cannot be pickled fails as it does on Linux.
-2. Global variables are shared, and nothing runs in parallel. The first such pool warns about both.
+2. The state of the process is shared, and nothing runs in parallel. The first such pool warns about both.
 3. A pool has threads only while it needs them, so a session with an idle pool can be saved (`threads.py`).
 4. A running call cannot be stopped. `terminate` discards the calls that have not started.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pickle
+import sys
 import threading
 import warnings
 import weakref
@@ -30,16 +32,51 @@ MAX_QUEUED_CALLS: Final = 1000
 """How far a pool reads ahead in an iterable, which may be endless."""
 NOT_PARALLEL_MESSAGE: Final = (
     "a guest cannot start processes, so this pool's workers are threads: nothing runs in parallel, and the "
-    "workers share global variables"
+    "workers share global variables, the state of `random`, the working directory and `sys.stdout`"
 )
 
 _has_warned: Final = threading.Event()
+_this_thread: Final = threading.local()
+_signals: Final[Any] = sys.modules["_signal"]
+_set_signal_handler: Final = _signals.signal
 
 
 def _warn_once(stacklevel: int) -> None:
     if not _has_warned.is_set():
         _has_warned.set()
         warnings.warn(NOT_PARALLEL_MESSAGE, RuntimeWarning, stacklevel=stacklevel + 1)
+
+
+def _set_handler_unless_worker(number: int, handler: object, /) -> object:
+    """Set a signal's handler. In a pool's worker, which receives no signals, only return the current one."""
+    if hasattr(_this_thread, "is_worker"):
+        return _signals.getsignal(number)
+    return _set_signal_handler(number, handler)
+
+
+def _worker_setup(initializer: Callable[..., object] | None, initargs: Iterable[Any]) -> Callable[[], None]:
+    """Return the function that makes a new thread a worker of a process pool.
+
+    Each worker gets its own copy of `initargs`, except for those that cannot be pickled, such as locks.
+    """
+    if initializer is not None and not callable(initializer):
+        raise TypeError("initializer must be a callable")
+    _signals.signal = _set_handler_unless_worker  # not `signal.signal`, which may be the initializer itself
+    getters = [] if initializer is None else [_copier(each) for each in initargs]
+
+    def set_up() -> None:
+        _this_thread.is_worker = True
+        if initializer is not None:
+            initializer(*(get() for get in getters))
+
+    return set_up
+
+
+def _copier(value: object) -> Callable[[], object]:
+    """Return a function that returns a copy of `value`, or `value` itself if it cannot be pickled."""
+    with contextlib.suppress(Exception):  # `__reduce__` may raise anything
+        return partial(pickle.loads, pickle.dumps(value))
+    return lambda: value
 
 
 def _call_pickled(content: bytes) -> Any:
@@ -50,6 +87,8 @@ def _call_pickled(content: bytes) -> Any:
 
 class ProcessPoolExecutor(ThreadPoolExecutor):
     """`concurrent.futures.ProcessPoolExecutor` on threads."""
+
+    BROKEN: type[Exception]  # raised after an initializer has failed; `runner/adapted.py` sets it
 
     def __init__(
         self,
@@ -62,7 +101,7 @@ class ProcessPoolExecutor(ThreadPoolExecutor):
     ) -> None:
         del mp_context, max_tasks_per_child
         size = (os.cpu_count() or 1) if max_workers is None else max_workers
-        super().__init__(size, "ProcessPoolExecutor", initializer, initargs)
+        super().__init__(size, "ProcessPoolExecutor", _worker_setup(initializer, initargs))
         _warn_once(2)
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
@@ -273,6 +312,8 @@ class _PoolMethods:
             raise ValueError("Number of processes must be at least 1")
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
+        if self._wrap_exception:
+            initializer, initargs = _worker_setup(initializer, initargs), ()
         workers = Workers(
             size, "PoolWorker", None if initializer is None else partial(initializer, *initargs)
         )

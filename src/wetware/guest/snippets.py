@@ -301,7 +301,10 @@ class _SnippetRunner:
             raise
         except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
             interruption.active = False
+            if interruption.happened:  # computing threads would use up the time that is left to reply
+                threads.pause_others()
             _print_traceback(error, request["name"])
+            threads.resume_others()
             return {
                 "failed": True,
                 "interrupted": interruption.happened,

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 __all__ = [
     "are_running",
     "end_idle_workers",
+    "install",
     "is_main",
     "join_all",
     "pause_others",
@@ -40,6 +41,14 @@ _EXECUTORS: Final = "concurrent.futures.thread"
 _MAIN_IDENT: Final = _thread.get_ident()
 _pauses: Final[list[None]] = []
 """Has an entry while other threads are paused."""
+
+
+def install() -> None:
+    """Add native thread ids, which CPython omits on WASI. They equal the ordinary ids."""
+    for module in (_thread, threading):
+        vars(module)["get_native_id"] = _thread.get_ident
+    thread: Any = threading.Thread
+    thread.native_id = thread.ident
 
 
 def are_running() -> bool:

@@ -89,6 +89,7 @@ def _executor_on_threads(module: ModuleType) -> None:
     """Replace `ProcessPoolExecutor` by one that runs on threads."""
     from wetware.guest.pools import ProcessPoolExecutor
 
+    ProcessPoolExecutor.BROKEN = module.BrokenProcessPool
     vars(module)["ProcessPoolExecutor"] = ProcessPoolExecutor
 
 

@@ -139,7 +139,7 @@ import wetware.guest.serving.rehearsal  # noqa: E402 - as the next
 import wetware.guest.session  # noqa: E402 - 70 ms, which no process has to spend
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
-from wetware.guest import host, loop  # noqa: E402
+from wetware.guest import host, loop, threads  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
     extensions,
     heap,
@@ -169,6 +169,7 @@ loop.install()
 watch_warnings()
 key_derivation.install()
 os_functions.install()
+threads.install()
 time_format.install()
 time_zone.install()
 SNAPSHOT_IMPORTER.adapted.update(os_functions.ADAPTED)

@@ -11,7 +11,7 @@ import time
 from functools import partial
 from typing import Any, Final
 
-__all__ = ["install"]
+__all__ = ["TimeFunction", "install"]
 
 _strftime: Final = time.strftime
 _DIRECTIVE: Final = re.compile(r"%([-_0^#]*)([0-9]{0,4})[EO]?(.?)", re.DOTALL)
@@ -27,6 +27,17 @@ _NUMBERS: Final = {
 }
 """The default width and padding of each numeric directive."""
 _SUBSTITUTES: Final = {"k": "H", "l": "I", "P": "p"}
+
+
+class TimeFunction(staticmethod):  # type: ignore[type-arg]  # it wraps any function
+    """Wraps a function of `time` to act like a built-in: it never becomes a method, and pickles by name."""
+
+    def __init__(self, function: Any) -> None:
+        super().__init__(function)
+        self.__module__ = "time"
+
+    def __reduce__(self) -> str:
+        return self.__func__.__name__
 
 
 def _expand(moment: Any, match: re.Match[str]) -> str:
@@ -62,5 +73,4 @@ def strftime(format_: Any, /, *moment: Any) -> str:
 
 def install() -> None:
     """Replace `time.strftime`."""
-    # A plain function would become a method when stored on a class, unlike the built-in.
-    time.strftime = staticmethod(strftime)
+    time.strftime = TimeFunction(strftime)

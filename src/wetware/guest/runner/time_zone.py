@@ -10,6 +10,8 @@ import time
 from itertools import chain
 from typing import Any, Final
 
+from wetware.guest.runner.time_format import TimeFunction
+
 __all__ = ["install", "mktime", "refresh"]
 
 _DAY_SECONDS: Final = 86_400
@@ -59,5 +61,4 @@ def mktime(moment: Any, /) -> float:
 
 def install() -> None:
     """Add the functions to `time`."""
-    # A plain function would become a method when stored on a class, unlike the built-in.
-    time.mktime, time.tzset = staticmethod(mktime), staticmethod(tzset)
+    time.mktime, time.tzset = TimeFunction(mktime), TimeFunction(tzset)
