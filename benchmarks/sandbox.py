@@ -75,7 +75,7 @@ async def timed(kind, count):
 
 async def settled(node):
     """Wait until the standby interpreters are ready again, so that they do not slow the next variant."""
-    while node._parts[2]._ahead.ready < STANDBY:
+    while node._parts[2]._ahead.ready_count < STANDBY:
         await asyncio.sleep(0.001)
 
 

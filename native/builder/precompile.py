@@ -17,11 +17,11 @@ from wetware.wasm.linking.linked_component import Analysis, analyse, analysis_ke
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.preparation import PREPARATION, UNROLLING_VERSION
+from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION
 from wetware.wasm.python import runner
 from wetware.wasm.python.interpreter_files import read_parts, write_linked
+from wetware.wasm.python.linked_interpreter import libraries_in
 from wetware.wasm.python.module_code import encode_packaged
-from wetware.wasm.python.own_interpreter import libraries_in
 from wetware.wasm.python.packaged import compile_into
 from wetware.wasm.python.wheels import PYTHON, read_wheel
 
@@ -83,7 +83,7 @@ async def native_code_of(
     }
     engine = Engine()
     with_images = engine.with_memories(ImageMemories())
-    compiler = Compiler(engine, open_cache(None)).of(with_images)
+    compiler = Compiler(engine, open_cache(None)).for_interpreters(with_images)
     try:
         base = await runner.files(compiler, ComponentLinkage(with_images, engine))
         with tempfile.TemporaryDirectory(prefix="ww-linked-") as scratch:
@@ -111,7 +111,7 @@ async def native_code_of(
 
 
 def _portable_code(cid: Cid, module: bytes, workspace: Workspace) -> bytes:
-    settings = capi.VERSION, configuration(), PREPARATION, UNROLLING_VERSION, PROCESSOR_FEATURES
+    settings = capi.VERSION, configuration(), REWRITE_VERSION, UNROLLING_VERSION, PROCESSOR_FEATURES
     cached = workspace.root / ".code" / fingerprint(str(cid), *settings)
     if not cached.exists():
         with tempfile.TemporaryDirectory(prefix="ww-code-") as scratch:

@@ -61,7 +61,7 @@ from wetware.services.pubsub.capabilities import PUBSUB, PubSub
 from wetware.services.pubsub.relay import RELAY, Relays, RelayServer
 from wetware.services.pubsub.topic import Topic, join
 from wetware.services.volumes import reserve_volume
-from wetware.spawn.spec import VOLUME
+from wetware.spawn.spec import VOLUME_PREFIX
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Mapping
@@ -223,8 +223,8 @@ class Cluster:
             for name, path in self._volumes.items():
                 away = () if directory is None else (directory.path,)
                 volume = stack.enter_context(reserve_volume(name, path, away))
-                self.extras[VOLUME + name] = _constant_factory(volume)
-                stack.callback(self.extras.pop, VOLUME + name)
+                self.extras[VOLUME_PREFIX + name] = _constant_factory(volume)
+                stack.callback(self.extras.pop, VOLUME_PREFIX + name)
             self.node.guests.blobs.rights_of = self._sessions.blob_rights
             extensions = self.node.guests.extensions
             handoffs = NodeHandoffs(self.me, self.policy)

@@ -27,7 +27,7 @@ from wetware.wasm.linkage import Linkage
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.loader import Loader, NotFoundError, NotRunnableError, UnreadableError
-from wetware.wasm.memories import has_addresses
+from wetware.wasm.memories import has_address_space
 from wetware.wasm.program import Program
 from wetware.wasm.quick_write import QuickWrite
 from wetware.wasm.streams.shared_output import SharedOutput
@@ -175,7 +175,7 @@ class Node(WorkMethods):
         self._max_memory = max_memory
         self._cache = cache
         self._interpreted = interpreted
-        self._command = command and not interpreted and has_addresses()
+        self._command = command and not interpreted and has_address_space()
         self._cache_dir = cache_dir
         self._clean = clean
         self._blob_dir = blob_dir if blob_dir is not None or data is None else data / "blobs"
@@ -381,7 +381,7 @@ class Node(WorkMethods):
         await self.load(await program_with(packages, imports))
         if packages and not imports:
             await compile_modules(self, packages)
-        await self._running[3].interpreters.quickest()
+        await self._running[3].interpreters.finish_recompilation()
 
     def interpreter(
         self,
@@ -402,7 +402,7 @@ class Node(WorkMethods):
                 forever.
             **spec: the interpreter's arguments, grants and limits: see `RunSpec`.
         """
-        from wetware.sandbox.kept_interpreter import interpreter
+        from wetware.sandbox.named_interpreter import interpreter
 
         return interpreter(self, idle, spec, start, keep, expires)
 

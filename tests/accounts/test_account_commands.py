@@ -63,7 +63,7 @@ async def test_the_old_key_is_not_dropped_while_a_secret_needs_it(tmp_path, ww):
         code, output = await ww("cluster", "key", "rotate", "--drop")
         assert (code, len(load_ring(cluster_key_path()).keys)) == (1, 2)
         assert "still needed by 1 secret" in output
-        store = (await node.guests.blobs.opened()).store
+        store = (await node.guests.blobs.ensure_open()).store
         [old] = store.cids()
         cluster.use_ring(load_ring(cluster_key_path()))
         await until(lambda: old not in store.cids())

@@ -141,6 +141,6 @@ async def test_a_forged_state_record_neither_resumes_nor_releases_another_accoun
         with pytest.raises(NoBlobError, match="no saved session"):
             await AccountNode(None, node.sessions, bob).find(cid)
         await node.sessions.release(cid, bob)
-        assert store.private_to(cid) == ada
+        assert store.session_owner(cid) == ada
         await node.sessions.release(cid, ada)
         assert store.pin_name(cid) is None

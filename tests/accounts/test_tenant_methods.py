@@ -22,7 +22,7 @@ from wetware.capnp.client import Client
 from wetware.capnp.rpc.exceptions import UnimplementedError
 from wetware.capnp.runtime import outcome
 from wetware.errors import WetwareError
-from wetware.sandbox.snapshots.kept_sessions import KeptSessions
+from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.schema.accounts_capnp import Accounts
 from wetware.schema.blobs_capnp import Blobs, BlobSource_Server
 from wetware.schema.capstore_capnp import VersionedStore
@@ -272,7 +272,7 @@ async def create_objects(cluster, ada, tmp_path):
         await ada.session.cap_store.set(id=name, cap=ada.session.view)
     files = {"session.json": b"{}", "interpreter.image": b"image"}
     saved = await cluster.nodes[0].blobs.put(write_files(tmp_path / "saved", files), pin=False)
-    KeptSessions(await cluster.blob_store(), ada.id).put(saved)
+    SessionIndex(await cluster.blob_store(), ada.id).put(saved)
     asks = {"1": ["bob", MARK, 0.0], "2": ["ada", MARK, 0.0]}
     await node.work.put(
         functions_prefix(ada.id).split("/", 2)[2] + FUNCTION_PREFIX + "f",
@@ -309,7 +309,7 @@ async def state_of(cluster, ada):
         "work": [item async for item in ada.node.work.items()],
         "names": to_dict(await names.list())["entries"],
         "secret": await cluster.nodes[0].features.work.secrets.value(ada.id, MARK),
-        "sessions": KeptSessions(await cluster.blob_store(), ada.id).all(),
+        "sessions": SessionIndex(await cluster.blob_store(), ada.id).all(),
     }
 
 

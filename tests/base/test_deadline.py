@@ -11,15 +11,15 @@ def test_excluded_time_does_not_count_toward_the_deadline():
     now[0] += 50
     deadline = Deadline(10, lambda: watch.seconds, lambda: now[0])
     now[0] += 50  # the stopwatch is running
-    assert deadline.left() == 10
-    assert deadline.left(worked=4) == 6
-    assert deadline.left(worked=10) == 0
+    assert deadline.seconds_left() == 10
+    assert deadline.seconds_left(worked=4) == 6
+    assert deadline.seconds_left(worked=10) == 0
     watch.start()
     watch.stop()
     now[0] += 5
-    assert deadline.left() == 10
+    assert deadline.seconds_left() == 10
     watch.stop()
     now[0] += 9.9
-    assert deadline.left() == POLL_INTERVAL_SECONDS
+    assert deadline.seconds_left() == POLL_INTERVAL_SECONDS
     now[0] += 0.2
-    assert deadline.left() == 0
+    assert deadline.seconds_left() == 0

@@ -18,4 +18,4 @@ async def test_ready_callbacks_can_be_counted_while_another_thread_schedules_mor
         __hash__ = None
 
     ready.append(Callback())
-    assert turn.others(besides=object()) == 2
+    assert turn.count_other_callbacks(besides=object()) == 2

@@ -5,7 +5,7 @@ import pytest
 from wetware.base import plain_data, snippet_request
 
 TOKEN = "0123456789abcdef" * 2
-USUAL = snippet_request.usual()
+USUAL = snippet_request.default_fields()
 
 
 @pytest.mark.parametrize(

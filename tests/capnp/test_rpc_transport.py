@@ -121,8 +121,8 @@ async def test_close_delivers_finished_answers(kind, tmp_path, certificate):
 async def test_close_is_idempotent(kind, tmp_path, certificate):
     """The keep-alive timer may fire between the two calls."""
     async with connected(kind, Lab(), tmp_path, certificate) as (mine, theirs):
-        mine.link.shut()
-        mine.link.shut()
+        mine.link.close_gracefully()
+        mine.link.close_gracefully()
         mine.link._check_peer(0.1)
         mine.link.pause_writing()
         assert not mine.link.peer.encoder.probe()

@@ -10,7 +10,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from node_fleet import CAP, until
+from node_fleet import WAIT_SECONDS, until
 
 from wetware.cli import node_logs
 from wetware.cli.command_error import CommandError
@@ -127,7 +127,7 @@ def test_systemd_unit_is_valid(tmp_path):
         ["systemd-analyze", "verify", "--man=no", unit],
         capture_output=True,
         text=True,
-        timeout=CAP,
+        timeout=WAIT_SECONDS,
         check=False,
     )
     if "Failed to initialize manager" in done.stderr or "Failed to setup" in done.stderr:

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from started_nodes import CAP, START, started
+from started_nodes import START, WAIT_SECONDS, started
 
 from wetware.cli.cap import CapabilityList, CapabilityStatus, DeletedCapabilities
 from wetware.cli.render import show
@@ -55,7 +55,7 @@ def ww(tmp_path):
                 "PYTHONPATH": str(SOURCE),
                 "WW_RUNTIME": str(tmp_path / "run"),
                 "WW_DATA": str(tmp_path / "data"),
-                "WW_TIMEOUT": str(CAP),
+                "WW_TIMEOUT": str(WAIT_SECONDS),
             },
         )
         out, errors = await command.communicate()

@@ -7,7 +7,7 @@ import sys
 from contextlib import AsyncExitStack
 
 import pytest
-from started_nodes import CAP, SOURCE, START, StartedNode
+from started_nodes import SOURCE, START, WAIT_SECONDS, StartedNode
 from web_server import WebServer
 
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -30,7 +30,7 @@ async def place(tmp_path):
                     [node.address],
                     runtime=RuntimeDirectory(tmp_path / "run"),
                     key=ephemeral_key(),
-                    timeout=CAP,
+                    timeout=WAIT_SECONDS,
                 )
                 return node, store_of((await stack.enter_async_context(reach)).session)
 
@@ -43,7 +43,7 @@ async def place(tmp_path):
                         "PYTHONPATH": str(SOURCE),
                         "WW_RUNTIME": str(tmp_path / "run"),
                         "WW_DATA": str(tmp_path / "data"),
-                        "WW_TIMEOUT": str(CAP),
+                        "WW_TIMEOUT": str(WAIT_SECONDS),
                     },
                 )
                 stack.push_async_callback(self.end, command)
@@ -61,7 +61,7 @@ async def becomes(store, name, state, since=0):
     """Wait until an entry has this state and is newer than `since`, and return its version."""
     seen = []
     try:
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             async for entry in store.watch():
                 seen.append(entry)
                 if (entry.name, entry.state) == (name, state) and entry.version > since:

@@ -7,7 +7,7 @@ import time
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import CAP
+from node_fleet import WAIT_SECONDS
 
 pytestmark = PYTHON_GUESTS
 
@@ -62,7 +62,7 @@ asyncio.run(main())
 """
 
 
-def run(fleet, program, cap=CAP):
+def run(fleet, program, cap=WAIT_SECONDS):
     """Run a client program, and return its output."""
     with (fleet.folder / "program.py").open("w") as file:  # functions are sent as source
         file.write(program)

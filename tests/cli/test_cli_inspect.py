@@ -8,7 +8,7 @@ import wasmtime
 from wetware.cli.exit_codes import ExitCode
 from wetware.cli.inspect import group_wasi_imports, inspect_bytes
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.loading.runnable import GIVEN
+from wetware.wasm.loading.runnable import PROVIDED_IMPORTS
 
 HELLO = """(module
   (import "wasi_snapshot_preview1" "fd_write" (func (param i32 i32 i32 i32) (result i32)))
@@ -67,7 +67,7 @@ def test_non_program_file_is_identified_as_not_runnable(content, kind, says):
 
 
 def test_every_wasi_function_has_a_group():
-    groups = group_wasi_imports([name for _, name in GIVEN])
+    groups = group_wasi_imports([name for _, name in PROVIDED_IMPORTS])
     assert "unknown" not in groups
     assert {"fd_read", "fd_write", "fd_close", "fd_fdstat_get"} <= set(groups["stdio"])
     assert {"path_open", "fd_readdir", "fd_seek", "fd_prestat_get"} <= set(groups["files"])

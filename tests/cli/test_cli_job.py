@@ -5,7 +5,7 @@ import time
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import CAP
+from node_fleet import WAIT_SECONDS
 
 from wetware.cli.job_items import read_items
 from wetware.errors import LocalError
@@ -49,7 +49,7 @@ def test_unusable_item_file_names_the_cause(content, problem):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(4 * CAP)
+@pytest.mark.timeout(4 * WAIT_SECONDS)
 def test_running_job_finishes_when_its_node_stops(fleet):
     def job(*words, **options):
         return json.loads(fleet.ww("job", *words, "--json", code=0, **options).stdout or "{}")

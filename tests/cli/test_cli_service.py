@@ -5,9 +5,9 @@ import signal
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import CAP, until
+from node_fleet import WAIT_SECONDS, until
 
-pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * CAP)]
+pytestmark = [*PYTHON_GUESTS, pytest.mark.slow, pytest.mark.timeout(8 * WAIT_SECONDS)]
 
 
 def service(fleet, name):

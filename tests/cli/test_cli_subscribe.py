@@ -4,7 +4,7 @@ import asyncio
 import os
 import sys
 
-from started_nodes import CAP, SOURCE, START, StartedNode
+from started_nodes import SOURCE, START, WAIT_SECONDS, StartedNode
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
@@ -30,9 +30,9 @@ async def test_subscription_continues_after_its_node_is_lost(tmp_path):
     try:
         runtime = RuntimeDirectory(tmp_path / "run")
         async with (
-            asyncio.timeout(CAP),
-            connect([one.address], runtime=runtime, key=ephemeral_key(), timeout=CAP) as first,
-            connect([two.address], runtime=runtime, key=ephemeral_key(), timeout=CAP) as second,
+            asyncio.timeout(WAIT_SECONDS),
+            connect([one.address], runtime=runtime, key=ephemeral_key(), timeout=WAIT_SECONDS) as first,
+            connect([two.address], runtime=runtime, key=ephemeral_key(), timeout=WAIT_SECONDS) as second,
         ):
             while len(await first.nodes()) < 2:  # noqa: ASYNC110 - nobody tells a client
                 await asyncio.sleep(0.05)

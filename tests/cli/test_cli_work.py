@@ -7,7 +7,7 @@ import time
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import CAP, EXAMPLES
+from node_fleet import EXAMPLES, WAIT_SECONDS
 
 pytestmark = PYTHON_GUESTS
 
@@ -35,7 +35,7 @@ def ask(fleet, *words, code=0):
     return json.loads(fleet.ww("work", *words, "--json", code=code).stdout)
 
 
-def python(fleet, program, cap=CAP):
+def python(fleet, program, cap=WAIT_SECONDS):
     """Run a client program, and return its output."""
     command = [sys.executable, "-c", program]
     done = subprocess.run(command, env=fleet.env, capture_output=True, text=True, timeout=cap, check=False)
@@ -43,7 +43,7 @@ def python(fleet, program, cap=CAP):
     return done.stdout.splitlines()
 
 
-@pytest.mark.timeout(4 * CAP)
+@pytest.mark.timeout(4 * WAIT_SECONDS)
 @pytest.mark.slow
 def test_work_commands_list_show_and_remove_jobs(fleet):
     fleet.start("--data", str(fleet.folder / "kept"))
@@ -89,7 +89,7 @@ def test_no_job_is_lost_when_nodes_are_killed(fleet):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(10 * CAP)
+@pytest.mark.timeout(10 * WAIT_SECONDS)
 def test_pipeline_completes_after_its_client_exits_and_nodes_die(fleet):
     """The client adds 600 jobs and exits, two nodes die, and then every result is read."""
     nodes = [fleet.start("--data", str(fleet.folder / f"node{number}")) for number in range(3)]

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from wetware.base.text import BomDecoder, NotTextError, decoded, normalize_pem, numbered_lines, without_mark
+from wetware.base.text import BomDecoder, NotTextError, decode_text, normalize_pem, numbered_lines, strip_bom
 from wetware.cli.command_error import CommandError
 from wetware.cli.options import environment_file
 from wetware.cli.policy_file import PolicyFile
@@ -17,7 +17,7 @@ from wetware.cluster.keys.key_paths import load_ring
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.loader import NotRunnableError, program_bytes
 from wetware.wasm.python.bundle import MAIN, collect
-from wetware.wasm.python.declared import declared
+from wetware.wasm.python.declared import read_dependencies
 
 SAVED = {
     "utf-8 with a mark": lambda text: codecs.BOM_UTF8 + text.encode(),
@@ -41,27 +41,27 @@ def test_env_file_is_read_in_any_text_encoding(save, tmp_path):
 @saved
 def test_text_is_decoded_from_any_supported_encoding(save):
     text = "first\nsecond\n"
-    assert decoded(save(text), "it") == text
+    assert decode_text(save(text), "it") == text
 
 
 def test_non_latin_text_is_preserved():
     text = "# Grüße, 你好, Привет, 🦊\nx\n"
-    assert decoded(text.encode(), "it") == text
-    assert decoded(codecs.BOM_UTF8 + text.encode(), "it") == text
+    assert decode_text(text.encode(), "it") == text
+    assert decode_text(codecs.BOM_UTF8 + text.encode(), "it") == text
 
 
 def test_undecodable_text_error_names_the_line():
     with pytest.raises(
         NotTextError, match=r"notes\.txt is not valid UTF-8: line 2 has the byte 0xfc; save it"
     ):
-        decoded("ok\nGrüße".encode("latin-1"), "notes.txt")
+        decode_text("ok\nGrüße".encode("latin-1"), "notes.txt")
     with pytest.raises(NotTextError, match="an unknown encoding: klingon"):
-        decoded(b"# coding: klingon\n", "it", python=True)
+        decode_text(b"# coding: klingon\n", "it", python=True)
 
 
 def test_python_encoding_declaration_is_honored():
     text = "#!/usr/bin/python\n# -*- coding: latin-1 -*-\n# Grüße\n"
-    assert decoded(text.encode("latin-1"), "it", python=True) == text
+    assert decode_text(text.encode("latin-1"), "it", python=True) == text
 
 
 def test_comments_and_blank_lines_are_skipped():
@@ -80,7 +80,7 @@ def test_stream_is_decoded_in_chunks(name, size):
 def test_stream_without_a_bom_is_unchanged():
     stream = BomDecoder()
     assert stream.feed(b"\x80\xff\r\n") == b"\x80\xff\r\n"
-    assert without_mark(b"\0asm\1\0\0\0") == b"\0asm\1\0\0\0"
+    assert strip_bom(b"\0asm\1\0\0\0") == b"\0asm\1\0\0\0"
 
 
 @saved
@@ -151,7 +151,7 @@ def test_dependencies_are_read_in_any_text_encoding(save, tmp_path):
     """Inline script metadata, a requirements file and a project each declare `shapes`."""
     script = tmp_path / "app.py"
     script.write_bytes(save('# /// script\n# dependencies = ["shapes"]\n# ///\nimport shapes\n'))
-    assert declared(script).requirements == ("shapes",)
+    assert read_dependencies(script).requirements == ("shapes",)
     for number, (name, text) in enumerate(
         [
             ("pyproject.toml", '[project]\nname = "p"\ndependencies = ["shapes"]\n'),
@@ -161,7 +161,7 @@ def test_dependencies_are_read_in_any_text_encoding(save, tmp_path):
         folder = tmp_path / str(number)
         folder.mkdir()
         (folder / name).write_bytes(save(text))
-        assert declared(folder).source == folder / name
+        assert read_dependencies(folder).source == folder / name
 
 
 def test_utf16_python_source_is_converted_to_utf8(tmp_path):

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from memory_cluster import SLEEP
-from started_nodes import CAP, started
+from started_nodes import WAIT_SECONDS, started
 
 from wetware import Cluster, Node
 from wetware.capnp.rpc.exceptions import DisconnectedError
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 @contextlib.asynccontextmanager
 async def several(path, count):
     """Start nodes, and a client that is given only the first and discovers the others."""
-    async with asyncio.timeout(CAP), started(path, *["n=x"] * count) as (nodes, client):
+    async with asyncio.timeout(WAIT_SECONDS), started(path, *["n=x"] * count) as (nodes, client):
         yield SimpleNamespace(nodes=nodes, client=client)
 
 
@@ -174,7 +174,7 @@ async def test_failover_without_another_node_raises_unreachable(tmp_path):
 
 
 async def test_process_name_requires_the_full_peer_id(tmp_path):
-    async with asyncio.timeout(CAP), started(tmp_path, "n=0") as (_, client):
+    async with asyncio.timeout(WAIT_SECONDS), started(tmp_path, "n=0") as (_, client):
         for name in ("x@y", "7", "7@k3fWq9"):
             with pytest.raises(LocalError):
                 await client.process(name)

@@ -5,7 +5,7 @@ import gc
 from dataclasses import replace
 
 import pytest
-from memory_cluster import CAP, EXIT_7, KILLED, LOST, SLEEP, Cluster, key_of, until
+from memory_cluster import EXIT_7, KILLED, LOST, SLEEP, WAIT_SECONDS, Cluster, key_of, until
 
 from wetware import Limits
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
@@ -24,7 +24,7 @@ from wetware.wasm.loading.loader import NotRunnableError
 
 @pytest.fixture
 async def cluster():
-    async with asyncio.timeout(CAP), Cluster() as made:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster() as made:
         yield made
 
 
@@ -362,7 +362,7 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
 
 
 async def test_quick_run_returns_its_result_in_the_spawn_response(there, here, monkeypatch):
-    monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", CAP)
+    monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", WAIT_SECONDS)
     ended = await there.spawn_run(EXIT_7, stdout="pipe")
     assert (ended.info.reason, ended.output, ended.errors) == (Exited(7), b"", b"")
     monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", 0.0)
@@ -418,7 +418,7 @@ async def test_process_does_not_keep_itself_alive_through_its_executor(cluster, 
     client = await cluster.client()
     process = here.find((await client.node.spawn(talks, executor="all")).pid)
     client.end.kill("the cable was cut")
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert await process.monitor() == Killed()
 
 

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from cluster_of_nodes import CAP
+from cluster_of_nodes import TIMEOUT_SECONDS
 from tenant_cluster import tenant_cluster
 
 from wetware import connect
@@ -39,7 +39,7 @@ async def test_client_and_remote_node_errors_name_the_missing_grant(tmp_path):
 
 async def test_store_and_blob_handles_survive_a_lost_connection(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = "all"') as cluster:
-        options = {"runtime": cluster.place.runtime, "key": cluster.keys["ada"], "timeout": CAP}
+        options = {"runtime": cluster.place.runtime, "key": cluster.keys["ada"], "timeout": TIMEOUT_SECONDS}
         async with connect([cluster.clusters[0].address], **options) as client:
             store, blobs, old = client.store.narrowed("app/"), client.blobs, client.connection
             reader = store.narrowed(read_only=True)

@@ -6,7 +6,7 @@ import os
 import pytest
 from blob_files import write_files
 from blob_nodes import blob_nodes
-from memory_cluster import CAP, SLEEP, until
+from memory_cluster import SLEEP, WAIT_SECONDS, until
 
 from wetware import Dir
 from wetware.client.core.placement import NoNodeError
@@ -72,7 +72,7 @@ async def test_each_byte_is_uploaded_once_for_three_nodes(tmp_path, data):
 async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, monkeypatch):
     """The nodes fetch from each other while the upload is in progress."""
     monkeypatch.setattr(
-        "wetware.services.blobs.transfer.STALL_TIMEOUT_SECONDS", CAP
+        "wetware.services.blobs.transfer.STALL_TIMEOUT_SECONDS", WAIT_SECONDS
     )  # however busy this machine is
     large = write_files(tmp_path / "data", {"large": os.urandom(24_000_000)})
     async with blob_nodes(tmp_path, 3) as world:

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from memory_cluster import CAP, EXIT_7, SLEEP, Cluster, until
+from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS, Cluster, until
 
 from wetware import Node
 from wetware.client.supervisor import Backoff, Child, GaveUpError, Supervisor
@@ -15,7 +15,7 @@ OFTEN = {"intensity": 1000, "backoff": Backoff(0, 0)}
 
 @pytest.fixture
 async def node():
-    async with asyncio.timeout(CAP), Node(runners=1) as made:
+    async with asyncio.timeout(WAIT_SECONDS), Node(runners=1) as made:
         yield made
 
 
@@ -93,9 +93,10 @@ async def test_cancellation_stops_all_children(node):
 
 async def test_supervisor_gives_up_when_the_restart_limit_is_exceeded(node):
     children = [sleeper(node, "steady"), Child("a", lambda: node.spawn(EXIT_7))]
-    async with Supervisor(children, intensity=5, period=CAP, backoff=Backoff(0, 0)) as supervisor:
+    async with Supervisor(children, intensity=5, period=WAIT_SECONDS, backoff=Backoff(0, 0)) as supervisor:
         with pytest.raises(
-            GaveUpError, match=f"a exited with code 7; restart limit exceeded: 6 exits within {CAP} s"
+            GaveUpError,
+            match=f"a exited with code 7; restart limit exceeded: 6 exits within {WAIT_SECONDS} s",
         ):
             await supervisor.wait()
         assert node.ps() == []
@@ -153,7 +154,7 @@ async def test_duplicate_names_and_misuse_raise_local_error(node):
 
 # --- on other nodes ---
 async def test_one_for_all_strategy_restarts_remote_children():
-    async with asyncio.timeout(CAP), Cluster(2) as cluster:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(2) as cluster:
         there = [(await cluster.client(number)).node for number in range(2)]
         children = [
             Child(f"c{number}", lambda node=node: node.spawn(SLEEP)) for number, node in enumerate(there)
@@ -168,7 +169,7 @@ async def test_one_for_all_strategy_restarts_remote_children():
 
 
 async def test_child_on_a_lost_node_restarts_elsewhere():
-    async with asyncio.timeout(CAP), Cluster(2) as cluster:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(2) as cluster:
         clients = [await cluster.client(number) for number in range(2)]
         places = iter(clients)
         said = []
@@ -228,7 +229,7 @@ async def test_ready_raises_when_the_supervisor_gives_up(node):
     async def broken():
         raise BrokenError("nobody is there")
 
-    async with Supervisor([Child("a", broken)], period=CAP) as supervisor:
+    async with Supervisor([Child("a", broken)], period=WAIT_SECONDS) as supervisor:
         with pytest.raises(GaveUpError, match="nobody is there"):
             await supervisor.ready()
 

@@ -13,7 +13,7 @@ import threading
 import time
 
 import pytest
-from node_fleet import CAP, EXAMPLES, HELLO, SPIN, SRC, finish, until
+from node_fleet import EXAMPLES, HELLO, SPIN, SRC, WAIT_SECONDS, finish, until
 
 from wetware.wasm.loading.cid import Cid
 
@@ -59,7 +59,7 @@ def test_demo_runs_and_cleans_up():
         env={**os.environ, "PYTHONPATH": str(SRC)},
         capture_output=True,
         text=True,
-        timeout=2 * CAP,
+        timeout=2 * WAIT_SECONDS,
         check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,6 +1,6 @@
 import asyncio
 
-from listeners import CAP
+from listeners import WAIT_SECONDS
 
 from wetware.cluster.net.happy_eyeballs import race
 from wetware.errors import BrokenError
@@ -33,7 +33,7 @@ async def test_next_address_is_tried_when_one_is_slow_or_fails():
     late, failures = [], []
     ways[0].error = BrokenError("broken")
     task = asyncio.ensure_future(race(ways, discard=late.append, failed=failures.append))
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         await ways[0].begun.wait()
         assert not ways[1].begun.is_set()
         ways[0].gate.set()
@@ -50,7 +50,7 @@ async def test_simultaneous_connections_keep_only_the_winner():
     ways = [Way(name) for name in "ab"]
     late = []
     task = asyncio.ensure_future(race(ways, discard=late.append, failed=lambda error: None))
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         await ways[1].begun.wait()
         for way in ways:
             way.gate.set()
@@ -71,7 +71,7 @@ async def test_race_returns_none_when_all_fail_or_there_are_no_addresses():
 async def test_cancellation_cancels_pending_attempts():
     way = Way("a")
     task = asyncio.ensure_future(race([way], discard=print, failed=print))
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         await way.begun.wait()
     task.cancel()
     await asyncio.wait([task])

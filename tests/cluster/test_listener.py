@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 from listeners import (
-    CAP,
     OTHER_RING,
     RING,
+    WAIT_SECONDS,
     RecordingProtocol,
     came_in,
     key,
@@ -106,7 +106,7 @@ async def test_fragmented_hello_is_accepted():
             writer.write(said[at : at + 40])
             await writer.drain()
             await asyncio.sleep(0)
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             assert await reader.readexactly(100)
 
 
@@ -166,8 +166,8 @@ async def test_dialing_a_non_node_raises_unreachable(monkeypatch):
 
     for answer, story, patience in (
         (silent, "sent no handshake", 0.05),
-        (rude, "closed the connection immediately", CAP),
-        (lying, "not a node of this cluster", CAP),
+        (rude, "closed the connection immediately", WAIT_SECONDS),
+        (lying, "not a node of this cluster", WAIT_SECONDS),
     ):
         monkeypatch.setattr("wetware.cluster.net.dialer.STEP_TIMEOUT", patience)
         async with stream_server(answer) as port:

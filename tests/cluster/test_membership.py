@@ -7,7 +7,7 @@ import socket
 from types import SimpleNamespace
 
 import pytest
-from cluster_of_nodes import CAP, NO_FAILURE_DETECTION, Place, all_see_all, until
+from cluster_of_nodes import NO_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
 
 from wetware.cluster.core.datagrams import HEADER_BYTES, Datagrams
 from wetware.cluster.core.gossip import Gossip
@@ -26,7 +26,7 @@ RING = KeyRing([ClusterKey(b"k" * 32)])
 
 @pytest.fixture
 async def place(tmp_path):
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         yield place
 
 
@@ -98,7 +98,7 @@ async def test_dns_name_with_several_addresses_joins_all_nodes(place, monkeypatc
 async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
     key = ephemeral_key()
     first = await place.start(**alone())
-    async with Place(tmp_path) as there:
+    async with NodeFactory(tmp_path) as there:
         second = await there.start(**alone(key=key, peers=[first.address]))
         await all_see_all([first, second])
         before = second.address
@@ -106,7 +106,7 @@ async def test_node_that_returns_at_a_new_address_is_reachable(tmp_path, place):
     await all_see_all([first, second])
     assert second.address != before
     await until(lambda: first.membership.addresses(second.me)[0] == second.address)
-    assert (await first.peers.session(second.me, timeout=CAP)).local.server == second.server
+    assert (await first.peers.session(second.me, timeout=TIMEOUT_SECONDS)).local.server == second.server
 
 
 async def test_quick_restart_is_reported_without_a_removal(tmp_path, place):
@@ -115,7 +115,7 @@ async def test_quick_restart_is_reported_without_a_removal(tmp_path, place):
     first = await place.start(**alone(settings=NO_FAILURE_DETECTION))
     events = []
     first.membership.subscribe(events.append)
-    async with Place(tmp_path) as there:
+    async with NodeFactory(tmp_path) as there:
         second = await there.start(**alone(key=key, peers=[first.address]))
         await all_see_all([first, second])
         second.membership.core.leave = lambda now: []
@@ -234,7 +234,7 @@ async def test_malformed_messages_from_a_member_remove_no_member(place):
         sock.setblocking(False)
         there = ("127.0.0.1", target.address.port)
         sock.sendto(rogue.greeting(chance.randbytes(24)), there)
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(TIMEOUT_SECONDS):
             reply = await asyncio.get_running_loop().sock_recv(sock, 65536)
         assert rogue.receive(reply).met
         for turn in range(600):
@@ -275,7 +275,7 @@ async def test_wildcard_listener_advertises_a_reachable_address(place):
     for cluster in (first, second):
         [entry] = [entry for entry in cluster.members()[0].beat.meta if entry.startswith("ww.addr=")][:1]
         assert "0.0.0.0" not in entry
-    assert (await second.peers.session(first.me, timeout=CAP)).local.peer == str(first.me)
+    assert (await second.peers.session(first.me, timeout=TIMEOUT_SECONDS)).local.peer == str(first.me)
 
 
 async def test_nodes_connect_over_ipv6(place):
@@ -287,7 +287,7 @@ async def test_nodes_connect_over_ipv6(place):
         pytest.skip(f"no IPv6 loopback: {error}")
     second = await place.start(**alone(listen="[::1]:0", peers=[first.address]))
     await all_see_all([first, second])
-    assert (await second.peers.session(first.me, timeout=CAP)).local.peer == str(first.me)
+    assert (await second.peers.session(first.me, timeout=TIMEOUT_SECONDS)).local.peer == str(first.me)
 
 
 async def test_nodes_discover_each_other_by_multicast(place):

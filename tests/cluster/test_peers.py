@@ -4,7 +4,7 @@ import asyncio
 import socket
 
 import pytest
-from cluster_of_nodes import CAP, NO_FAILURE_DETECTION, Place, all_see_all, until
+from cluster_of_nodes import NO_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all, until
 from listeners import RecordingProtocol
 
 from wetware.cluster.core.messages import Left, Updated
@@ -19,12 +19,12 @@ from wetware.errors import BrokenError, LimitError, LocalError
 
 @pytest.fixture
 async def place(tmp_path):
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         yield place
 
 
 async def session(one, other):
-    return await one.peers.session(other.me, timeout=CAP)
+    return await one.peers.session(other.me, timeout=TIMEOUT_SECONDS)
 
 
 def connections(cluster):
@@ -167,7 +167,7 @@ async def test_restart_closes_connections_to_the_previous_incarnation(tmp_path, 
     one = await place.start(settings=NO_FAILURE_DETECTION)
     events = []
     one.membership.subscribe(events.append)
-    async with Place(tmp_path) as first:
+    async with NodeFactory(tmp_path) as first:
         other = await first.start(key=key)
         await all_see_all([one, other])
         old = await session(one, other)

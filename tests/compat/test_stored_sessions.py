@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from wetware.sandbox.snapshots.kept_sessions import KeptSessions
+from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.services.blobs.store import BlobInfo, BlobStore
 from wetware.wasm.limits import Limits
 from wetware.wasm.python.session_format import PROTOCOL_VERSION, decode, encode
@@ -54,7 +54,7 @@ def text_of(content):
 def test_old_session_is_found_by_name(written, tmp_path, monkeypatch):
     expected = json.loads((written / "expected.json").read_text())
     store = BlobStore(tmp_path)
-    kept = KeptSessions(store)
+    kept = SessionIndex(store)
     (tmp_path / "sessions" / expected["file"]).write_bytes((written / "name.json").read_bytes())
     monkeypatch.setattr(store, "stored", lambda cid: BlobInfo(cid, 1, 1, True, True, "", 0.0))
     assert str(kept.find("ada").cid) == json.loads((written / "name.json").read_text())["cid"]

@@ -11,7 +11,7 @@ from guests_fixtures import PYTHON_GUESTS
 from wetware import Limits, Node
 from wetware.process.reasons import Exited, Killed
 from wetware.schema.process_capnp import BytecodeCache_Server
-from wetware.wasm.hostcall import CURRENT
+from wetware.wasm.hostcall import CURRENT_FIBERS
 
 CAP = 60
 
@@ -46,7 +46,7 @@ class Asked(BytecodeCache_Server):
         self.within = 0
 
     async def has(self, *, cid, context):
-        if CURRENT.get(get_ident()) is not None:
+        if CURRENT_FIBERS.get(get_ident()) is not None:
             self.within += 1
             self.do()
         return {"has": self.within >= self.wanted}
@@ -87,11 +87,11 @@ async def test_starting_a_guest_inside_another_guests_time_slice_restores_schedu
     nested = []
 
     def spawn():
-        fiber = CURRENT[get_ident()]
+        fiber = CURRENT_FIBERS[get_ident()]
         spawning = node.spawn(brief)
         with pytest.raises(StopIteration):
             spawning.send(None)
-        nested.append(CURRENT.get(get_ident()) is not fiber)
+        nested.append(CURRENT_FIBERS.get(get_ident()) is not fiber)
 
     asked = Asked(spawn)
     process = await begun(node, tmp_path, asked, forever=True)

@@ -5,7 +5,7 @@ import contextlib
 import json
 
 import pytest
-from cluster_of_nodes import CAP, Place, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all, until
 from memory_cluster import SLEEP
 from web_server import WebServer
 
@@ -32,16 +32,16 @@ LINKS = {
 async def waiting(what, tell=lambda: ""):
     """Run a step with a timeout. On timeout, fail with its name and the output of `tell`."""
     try:
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(TIMEOUT_SECONDS):
             yield
     except TimeoutError:
-        pytest.fail(f"waited {CAP:g} s for {what}: {tell()}")
+        pytest.fail(f"waited {TIMEOUT_SECONDS:g} s for {what}: {tell()}")
 
 
 @pytest.fixture
 async def two(tmp_path):
     """Provide two nodes that see each other, and their cluster."""
-    async with Node() as one, Node() as other, Place(tmp_path) as place:
+    async with Node() as one, Node() as other, NodeFactory(tmp_path) as place:
         clusters = [await place.start(node) for node in (one, other)]
         await all_see_all(clusters)
         yield place, (one, other), clusters
@@ -59,9 +59,9 @@ async def here(two):
     """Provide the first node, as a client sees it."""
     place, _, clusters = two
     async with connect(
-        [clusters[0].address], runtime=place.runtime, key=ephemeral_key(), timeout=CAP
+        [clusters[0].address], runtime=place.runtime, key=ephemeral_key(), timeout=TIMEOUT_SECONDS
     ) as client:
-        yield RemoteNode(client.session, timeout=CAP)
+        yield RemoteNode(client.session, timeout=TIMEOUT_SECONDS)
 
 
 def entries(node):

@@ -44,7 +44,7 @@ async def test_packaged_interpreter_runs_programs_without_a_build(run_python, tm
 
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "empty"))
     monkeypatch.setattr(runner.metadata, "version", missing)  # prevents building it, too
-    assert not runner.is_kept()
+    assert not runner.is_cached()
     monkeypatch.setattr(runner, "PACKAGED", package)
     async with Node() as node:
         process = await node.spawn(tmp_path / "app.py", stdout="capture")

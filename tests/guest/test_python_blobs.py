@@ -42,7 +42,7 @@ async def test_guest_stores_blobs(tmp_path):
             "guests cannot save blobs: read the blob instead, or have it mounted as a directory",
             "and the other with 0",
         ]
-        assert scan(data).cid in (await node.guests.blobs.opened()).store.cids()
+        assert scan(data).cid in (await node.guests.blobs.ensure_open()).store.cids()
 
 
 def test_program_uses_node_blobs_only_when_granted(tmp_path):

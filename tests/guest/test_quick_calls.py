@@ -8,7 +8,7 @@ from wetware import Dir
 from wetware.process.reasons import Exited, Trapped
 from wetware.wasm.component import quick_calls
 from wetware.wasm.component.bytes_as_text import byte_count, bytes_of, text_of
-from wetware.wasm.component.quick_calls import MAX_BYTES, quicken
+from wetware.wasm.component.quick_calls import MAX_BYTES, rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
 from wetware.wasm.engine import wat_to_wasm
 
@@ -112,12 +112,14 @@ async def test_bytes_pass_through_unchanged(node, length, most):
 
 def test_rewrite_keeps_imports_and_exports():
     source = echo()
-    quick = quicken(source)
+    quick = rewrite_with_fast_calls(source)
     before, after = read_component(source), read_component(quick)
     assert quick != source
     assert (after.imports, after.exports) == (before.imports, before.exports)
     assert len(after.memories) == len(before.memories) + 1
-    assert quicken(quick) is quick or read_component(quicken(quick))  # the result is still a valid component
+    assert rewrite_with_fast_calls(quick) is quick or read_component(
+        rewrite_with_fast_calls(quick)
+    )  # the result is still a valid component
 
 
 @pytest.mark.parametrize(
@@ -132,7 +134,7 @@ def test_unrecognized_calls_are_left_unchanged(old, new):
     text = f"(component {ERROR} {STREAMS} {STANDARD} {ECHO.replace('LENGTH', '1')} {SHIM} {RUN})"
     assert old in text
     source = wat_to_wasm(text.replace(old, new).encode())
-    quick = quicken(source)
+    quick = rewrite_with_fast_calls(source)
     assert b"ww-blocking-read" not in quick or b"ww-blocking-write-and-flush" not in quick
 
 
@@ -142,8 +144,8 @@ def test_corrupted_component_does_not_raise():
         damaged = bytearray(source)
         for _ in range(chosen.randrange(1, 4)):
             damaged[chosen.randrange(8, len(damaged))] = chosen.randrange(256)
-        assert isinstance(quicken(bytes(damaged)), bytes)
-        assert isinstance(quicken(source[: chosen.randrange(8, len(source))]), bytes)
+        assert isinstance(rewrite_with_fast_calls(bytes(damaged)), bytes)
+        assert isinstance(rewrite_with_fast_calls(source[: chosen.randrange(8, len(source))]), bytes)
 
 
 async def test_writing_more_than_check_write_permitted_still_traps(node):
@@ -214,6 +216,6 @@ async def test_python_program_writes_binary_files(node, tmp_path):
 def test_each_rewritten_call_form_has_a_host_function():
     from wetware.wasm.wasi2.interfaces import INTERFACES
 
-    for (interface, name), form in quick_calls.FORMS.items():
+    for (interface, name), form in quick_calls.FAST_VARIANTS.items():
         assert name in INTERFACES[interface]
         assert form.name in INTERFACES[interface]

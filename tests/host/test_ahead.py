@@ -9,7 +9,7 @@ from web_server import WebServer
 
 from wetware import Dir, Limits, Node
 from wetware.errors import LimitError
-from wetware.host import ahead
+from wetware.host import prestarted
 
 pytestmark = PYTHON_GUESTS
 CAP = 60
@@ -45,7 +45,7 @@ async def warm_up(node, **spec):
 
 async def test_snippet_uses_a_prestarted_interpreter(node):
     waiting = await warm_up(node)
-    assert len(waiting) <= ahead.DEFAULT_STANDBY
+    assert len(waiting) <= prestarted.DEFAULT_STANDBY
     assert node.ps() == []
     result = await node.run("1")
     assert result.value == 1
@@ -150,13 +150,13 @@ async def test_refused_spawn_ends_its_prestarted_interpreter(node, monkeypatch):
 
 async def test_runs_work_after_pooled_memories_are_released(node):
     await warm_up(node)
-    node._parts[0].rest()
+    node._parts[0].free_pooled()
     for _ in range(4):
         assert (await node.run("1")).value == 1
 
 
 async def test_idle_prestarted_interpreters_are_stopped(node, monkeypatch):
-    monkeypatch.setattr(ahead, "IDLE_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr(prestarted, "IDLE_TIMEOUT_SECONDS", 0.0)
     for _ in range(3):
         await node.run("pass")
     async with asyncio.timeout(CAP):

@@ -6,7 +6,7 @@ The guests in `tests/guest` export it through their connection. These tests make
 import asyncio
 
 import pytest
-from memory_cluster import CAP, SLEEP
+from memory_cluster import SLEEP, WAIT_SECONDS
 
 from wetware import Node
 from wetware.capnp.client import hook_of
@@ -32,7 +32,7 @@ class Store(CapStore_Server):
 
 @pytest.fixture
 async def node():
-    async with asyncio.timeout(CAP), Node() as running:
+    async with asyncio.timeout(WAIT_SECONDS), Node() as running:
         yield running
 
 

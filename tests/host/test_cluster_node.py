@@ -5,7 +5,7 @@ import socket
 import time
 
 import pytest
-from cluster_of_nodes import CAP, Place, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all, until
 
 from wetware import Node
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
@@ -23,12 +23,14 @@ from wetware.wasm.engine import wat_to_wasm
 
 @pytest.fixture
 async def place(tmp_path):
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         yield place
 
 
 def client(place, **options):
-    return connect(**{"runtime": place.runtime, "key": ephemeral_key(), "timeout": CAP, **options})
+    return connect(
+        **{"runtime": place.runtime, "key": ephemeral_key(), "timeout": TIMEOUT_SECONDS, **options}
+    )
 
 
 async def test_nodes_of_one_machine_find_each_other(place):
@@ -49,7 +51,7 @@ async def test_node_opens_a_session_on_another_node(place):
     async with Node() as node:
         clusters = [await place.start(), await place.start(node)]
         await all_see_all(clusters)
-        session = await clusters[0].peers.session(clusters[1].me, timeout=CAP)
+        session = await clusters[0].peers.session(clusters[1].me, timeout=TIMEOUT_SECONDS)
         assert session.local.peer == str(clusters[1].me)
         assert len((await session.exec.ps()).procs) == 0
 
@@ -112,7 +114,7 @@ async def test_client_skips_a_frozen_node(place):
 
 async def test_leaving_node_is_removed_immediately(place):
     first = await place.start()
-    async with Place(place.runtime.path.parent) as other:
+    async with NodeFactory(place.runtime.path.parent) as other:
         second = await other.start()
         await all_see_all([first, second])
         told = []
@@ -158,7 +160,7 @@ async def test_events_report_joins_and_wait_for_times_out(place):
     coming = asyncio.ensure_future(anext(events))
     await asyncio.sleep(0)  # it is now subscribed
     second = await place.start()
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(TIMEOUT_SECONDS):
         assert (await coming).peer == second.me
     await events.aclose()
     with pytest.raises(UnreachableError, match=r"found only 2 of 3 nodes in 0.1 s: looked for other nodes"):
@@ -166,7 +168,7 @@ async def test_events_report_joins_and_wait_for_times_out(place):
 
 
 async def test_use_after_close_raises_closed_error(place):
-    async with Place(place.runtime.path.parent) as other:
+    async with NodeFactory(place.runtime.path.parent) as other:
         cluster = await other.start()
         peers = cluster.peers
     with pytest.raises(ClosedError):

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 from compile_bombs import loops_over_many_variables
-from memory_cluster import CAP, EXIT_7, SLEEP
+from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS
 
 from wetware import Limits, Node
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
@@ -26,7 +26,7 @@ from wetware.schema.process_capnp import Process as ProcessClient
 from wetware.spawn.process_info import reason_fields
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.compiler import from_elsewhere
-from wetware.wasm.loading.compiling import FOREIGN, OWN
+from wetware.wasm.loading.compiling import TRUSTED_LIMITS, UNTRUSTED_LIMITS
 
 PRINT_ARGS = b"""(module
   (import "wasi_snapshot_preview1" "args_sizes_get" (func $sizes (param i32 i32) (result i32)))
@@ -72,7 +72,7 @@ class World:
 
 @pytest.fixture
 async def world():
-    async with asyncio.timeout(CAP), World() as made:
+    async with asyncio.timeout(WAIT_SECONDS), World() as made:
         yield made
 
 
@@ -446,7 +446,7 @@ async def test_guest_programs_compile_under_a_separate_allowance(world, c_progra
     monkeypatch.setattr(world.node._parts[3].compiler, "cache", None)
     program = c_program("compute").read_bytes()
     _, view = await world.root()
-    for holder, allowance in ((view, FOREIGN), (world.whole, OWN)):
+    for holder, allowance in ((view, UNTRUSTED_LIMITS), (world.whole, TRUSTED_LIMITS)):
         with pytest.raises(CallError, match="enough seen"):
             await holder.exec(session=Session.new(), bytecode=program, ppid=0, args=[])
         assert asked.pop() is allowance
@@ -464,7 +464,7 @@ async def test_node_options_set_the_compilation_allowance(c_program, monkeypatch
     async with Node(cache=False, compile_seconds=299.5, compile_memory=3 << 30) as node:
         with pytest.raises(LocalError, match="enough seen"):
             await node.load(c_program("compute").read_bytes())
-    assert asked == [replace(FOREIGN, seconds=299.5, cpu_seconds=599, memory_bytes=3 << 30)]
+    assert asked == [replace(UNTRUSTED_LIMITS, seconds=299.5, cpu_seconds=599, memory_bytes=3 << 30)]
     for wrong in ({"compile_seconds": 0}, {"compile_seconds": math.inf}, {"compile_memory": 0}):
         with pytest.raises(LocalError, match="positive number"):
             Node(**wrong)
@@ -479,7 +479,7 @@ async def test_abandoned_compilation_is_cancelled(world):
     )
     while compiler._processes is None or not compiler._processes._semaphores:  # noqa: ASYNC110 - nobody is told
         await asyncio.sleep(0.001)
-    gate = compiler._processes._semaphores[FOREIGN]
+    gate = compiler._processes._semaphores[UNTRUSTED_LIMITS]
     assert gate.locked()
     asking.cancel()
     async with asyncio.timeout(60), gate:  # the compilation has released its slot

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from memory_cluster import CAP, KILLED, Cluster, key_of, until
+from memory_cluster import KILLED, WAIT_SECONDS, Cluster, key_of, until
 
 from wetware.process.reasons import Exited, Killed
 
@@ -30,7 +30,7 @@ async def dialler(cluster, *words, executor="all"):
 async def test_a_guest_runs_itself_on_another_node(cluster):
     """The program is sent by CID, and its output is returned."""
     guest = await dialler(cluster, "spawn")
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert await guest.monitor() == Exited(0), guest.stderr.read_nowait()
     assert guest.stdout.read_nowait().split() == [b"hello", b"from", b"over", b"there", b"0"]
     assert cluster.nodes[1].bytecode.has(guest.cid)
@@ -39,7 +39,7 @@ async def test_a_guest_runs_itself_on_another_node(cluster):
 
 async def test_subtree_executor_cannot_dial_other_nodes(cluster):
     guest = await dialler(cluster, "spawn", executor=True)
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert await guest.monitor() == Exited(0), guest.stderr.read_nowait()
     assert b"refused: cannot dial other nodes" in guest.stdout.read_nowait()
     assert not cluster.nodes[1].ps()
@@ -51,7 +51,7 @@ async def test_guest_dials_with_the_account_that_started_it(cluster):
 
     async def said():
         guest = await client.node.spawn(PROGRAM, args=[peer, "spawn"], executor="all", stdout="pipe")
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             return await guest.stdout.read()
 
     assert (await said()).startswith(b"hello")
@@ -61,7 +61,7 @@ async def test_guest_dials_with_the_account_that_started_it(cluster):
 
 async def test_remote_process_ends_with_the_guest_that_spawned_it(cluster):
     guest = await dialler(cluster, "stay")
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         pid = int(await guest.stdout.read(100))
     process = cluster.nodes[1].find(pid)
     guest.kill()
@@ -70,7 +70,7 @@ async def test_remote_process_ends_with_the_guest_that_spawned_it(cluster):
 
 async def test_guest_links_itself_to_its_remote_process(cluster):
     guest = await dialler(cluster, "stay", "linked")
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         pid = int(await guest.stdout.read(100))
     cluster.nodes[1].find(pid).kill()
     assert await guest.wait() == KILLED

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from memory_cluster import CAP, SLEEP, Cluster, Imposter, key_of, until
+from memory_cluster import SLEEP, WAIT_SECONDS, Cluster, Imposter, key_of, until
 
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, RemoteError
@@ -30,7 +30,7 @@ class Store(CapStore_Server):
 
 @pytest.fixture
 async def cluster():
-    async with asyncio.timeout(CAP), Cluster(3) as made:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(3) as made:
         yield made
 
 

@@ -7,7 +7,7 @@ the other.
 import asyncio
 
 import pytest
-from memory_cluster import CAP, EXIT_7, SLEEP, Cluster, Member
+from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS, Cluster, Member
 
 from wetware import Node
 from wetware.errors import LocalError
@@ -21,7 +21,7 @@ async def mixed():
     cluster = Cluster(1)
     cluster.nodes.append(Node(runners=1, interpreted=True))
     cluster.members.append(Member(cluster, cluster.nodes[1], "node 1"))
-    async with asyncio.timeout(CAP), cluster:
+    async with asyncio.timeout(WAIT_SECONDS), cluster:
         yield cluster, [(await cluster.client(number)).node for number in range(2)]
 
 

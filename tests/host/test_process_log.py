@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from memory_cluster import CAP, EXIT_7, KILLED, SLEEP, Cluster, until
+from memory_cluster import EXIT_7, KILLED, SLEEP, WAIT_SECONDS, Cluster, until
 
 from wetware.errors import RemoteError
 from wetware.host import guest_sessions as guests
@@ -23,28 +23,28 @@ async def test_peeking_does_not_consume_output():
     capture = Capture(10)
     capture.write(None, b"0123456")
     for _ in range(2):
-        assert await capture.look(0, 100, wait=False) == (0, b"0123456", False)
-    assert await capture.look(5, 1, wait=False) == (5, b"5", False)
-    assert await capture.look(99, 9, wait=False) == (7, b"", False)
+        assert await capture.peek(0, 100, wait=False) == (0, b"0123456", False)
+    assert await capture.peek(5, 1, wait=False) == (5, b"5", False)
+    assert await capture.peek(99, 9, wait=False) == (7, b"", False)
     capture.write(None, b"789abc")
     assert capture.dropped == 3
-    assert await capture.look(0, 100, wait=False) == (3, b"3456789abc", False)
+    assert await capture.peek(0, 100, wait=False) == (3, b"3456789abc", False)
     assert await capture.read(4) == b"3456"
-    assert await capture.look(0, 100, wait=False) == (7, b"789abc", False)
+    assert await capture.peek(0, 100, wait=False) == (7, b"789abc", False)
     capture.close()
-    assert await capture.look(8, 3, wait=True) == (8, b"89a", False)
-    assert await capture.look(11, 3, wait=True) == (11, b"bc", True)
-    assert await capture.look(13, 3, wait=True) == (13, b"", True)
+    assert await capture.peek(8, 3, wait=True) == (8, b"89a", False)
+    assert await capture.peek(11, 3, wait=True) == (11, b"bc", True)
+    assert await capture.peek(13, 3, wait=True) == (13, b"", True)
 
 
 async def test_peeking_waits_for_new_output():
     capture = PipeOutput(10)
-    looking = asyncio.ensure_future(capture.look(0, 10, wait=True))
+    looking = asyncio.ensure_future(capture.peek(0, 10, wait=True))
     await asyncio.sleep(0)
     capture.write(None, b"x")
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         assert await looking == (0, b"x", False)
-        looking = asyncio.ensure_future(capture.look(1, 10, wait=True))
+        looking = asyncio.ensure_future(capture.peek(1, 10, wait=True))
         await asyncio.sleep(0)
         capture.close()
         assert await looking == (1, b"", True)

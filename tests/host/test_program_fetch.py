@@ -4,7 +4,7 @@ import asyncio
 import random
 
 import pytest
-from memory_cluster import CAP, EXIT_7, Cluster, until
+from memory_cluster import EXIT_7, WAIT_SECONDS, Cluster, until
 
 from wetware.capnp.rpc.exceptions import CallError, UnimplementedError
 from wetware.capnp.rpc.vat import Vat
@@ -12,12 +12,12 @@ from wetware.errors import ClosedError, LimitError, RemoteError
 from wetware.host.program_fetch import Fetcher, NotFoundAnywhereError
 from wetware.schema.core_capnp import Session
 from wetware.schema.process_capnp import BytecodeCache, BytecodeCache_Server
-from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.fetch import MAX_CONCURRENT_QUERIES
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.cid import Cid
 
-CONTENT = random.Random(2).randbytes(20 * PIECE + 1)
+CONTENT = random.Random(2).randbytes(20 * PIECE_BYTES + 1)
 NAME = Cid.of(CONTENT)
 
 
@@ -100,7 +100,7 @@ vats = []
 
 @pytest.fixture(autouse=True)
 async def _bounded():
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         yield
         for vat in vats:
             await vat.close()
@@ -194,8 +194,8 @@ async def test_concurrent_lookups_are_limited():
 
 
 async def test_concurrent_transfers_share_a_memory_budget():
-    programs = [random.Random(seed).randbytes(8 * PIECE) for seed in range(6)]
-    fetcher = Fetcher(max_kept=17 * PIECE)
+    programs = [random.Random(seed).randbytes(8 * PIECE_BYTES) for seed in range(6)]
+    fetcher = Fetcher(max_kept=17 * PIECE_BYTES)
     most = 0
 
     class Watching(Kept):
@@ -208,7 +208,7 @@ async def test_concurrent_transfers_share_a_memory_budget():
         *(fetcher.fetch(Cid.of(program), client(Watching(program))) for program in programs)
     )
     assert got == programs
-    assert most == 2 * 8 * PIECE  # two whole programs
+    assert most == 2 * 8 * PIECE_BYTES  # two whole programs
     assert fetcher.budget.used == 0
 
 

@@ -4,7 +4,7 @@ import asyncio
 import os
 
 import pytest
-from memory_cluster import CAP, EXIT_7, Cluster
+from memory_cluster import EXIT_7, WAIT_SECONDS, Cluster
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import LimitError, RemoteError
@@ -83,7 +83,7 @@ async def _closed():
 async def fetch(source=None, *others, **options):
     fetcher = Fetcher(**options)
     fetcher.cluster_peers = Others(*others)
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         content = await fetcher.fetch(NAME, None if source is None else client(source))
     assert fetcher.budget.used == 0
     return content
@@ -124,7 +124,7 @@ async def test_oversized_program_is_refused():
 
 
 async def test_large_program_transfers_between_nodes_and_runs():
-    async with asyncio.timeout(CAP), Cluster(3) as cluster:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(3) as cluster:
         big = wat_to_wasm(EXIT_7) + b"\0\xff\xff\xff\x01\x01x" + bytes((1 << 22) - 1 - 2)
         cid = cluster.nodes[0].bytecode.put(big)
         cluster.nodes[1].bytecode.put(big)

@@ -5,7 +5,7 @@ import gc
 import itertools
 
 import pytest
-from memory_cluster import CAP, EXIT_7, KILLED, SLEEP, Cluster, Imposter, key_of, until
+from memory_cluster import EXIT_7, KILLED, SLEEP, WAIT_SECONDS, Cluster, Imposter, key_of, until
 
 from wetware.capnp.client import hook_of
 from wetware.capnp.rpc.exceptions import CallError, DisconnectedError, UnimplementedError
@@ -56,7 +56,7 @@ class World:
 
 @pytest.fixture
 async def world():
-    async with asyncio.timeout(CAP), World() as made:
+    async with asyncio.timeout(WAIT_SECONDS), World() as made:
         yield made
 
 
@@ -367,7 +367,7 @@ async def test_process_reference_lives_as_long_as_its_holder(world):
 
 
 async def test_cross_node_link_outside_a_cluster_is_unimplemented():
-    async with asyncio.timeout(CAP), Cluster(1) as alone, World() as world:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(1) as alone, World() as world:
         process, other = await (await alone.client()).node.spawn(SLEEP), await world.at[0].spawn(SLEEP)
         for pair in ((process, other), (other, process)):
             with pytest.raises(UnimplementedError, match="same cluster"):
@@ -454,7 +454,7 @@ async def test_dialling_is_denied_by_default(world):
 
 
 async def test_dialing_outside_a_cluster_is_unimplemented():
-    async with asyncio.timeout(CAP), Cluster(1) as alone:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(1) as alone:
         with pytest.raises(UnimplementedError, match="not in a cluster"):
             await (await alone.client()).node.dial(key_of("x").peer.binary)
 

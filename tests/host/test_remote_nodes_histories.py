@@ -4,7 +4,7 @@ import asyncio
 import random
 
 import pytest
-from memory_cluster import CAP, SLEEP, Cluster, until
+from memory_cluster import SLEEP, WAIT_SECONDS, Cluster, until
 
 from wetware.errors import WetwareError
 
@@ -74,7 +74,7 @@ class World:
 
 @pytest.mark.parametrize("seed", range(12))
 async def test_both_nodes_agree_on_links_after_random_operations(seed):
-    async with asyncio.timeout(CAP), Cluster(3) as cluster:
+    async with asyncio.timeout(WAIT_SECONDS), Cluster(3) as cluster:
         clients = [await cluster.client(number) for number in range(3)]
         world = World(seed, cluster, clients)
         for _ in range(6):

@@ -8,7 +8,7 @@ import contextlib
 import random
 
 import pytest
-from cluster_of_nodes import CAP, Place, all_see_all
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 from programs_of_nodes import Program, introduced_capability
 
 from wetware import Node
@@ -35,16 +35,16 @@ class Member:
         stack.push_async_callback(self.program.vat.close)
         self.raft = RaftNode(self.number, self.find, founders=THREE, options=QUICK)
         for other in THREE:
-            self.program.kept[f"raft for {other}"] = Raft(hook_of(self.raft.peer(other)))
+            self.program.index[f"raft for {other}"] = Raft(hook_of(self.raft.peer(other)))
 
     async def meet(self, other):
         """Acquire the other member's program, and the capability that it gives to this one."""
         program = (await introduced_capability(other.node, other.program, self.node))._as(CapStore)
         given = (await program.get(id=f"raft for {self.number}")).cap
-        self.program.kept[f"raft {other.number}"] = given._as(Raft)
+        self.program.index[f"raft {other.number}"] = given._as(Raft)
 
     async def find(self, other):
-        raft = self.program.kept[f"raft {other}"]
+        raft = self.program.index[f"raft {other}"]
         await raft.id()  # as the crawler's workers do
         return raft
 
@@ -84,7 +84,11 @@ class History:
 
 @pytest.mark.parametrize("seed", [1, 2])
 async def test_two_surviving_members_elect_a_leader(tmp_path, seed):
-    async with asyncio.timeout(CAP), Place(tmp_path) as place, contextlib.AsyncExitStack() as stack:
+    async with (
+        asyncio.timeout(TIMEOUT_SECONDS),
+        NodeFactory(tmp_path) as place,
+        contextlib.AsyncExitStack() as stack,
+    ):
         members = [Member(number) for number in THREE]
         for member in members:
             await member.start(place, stack)

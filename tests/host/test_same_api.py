@@ -1,6 +1,6 @@
 """Local nodes, remote nodes and clients offer data and process control in the same form."""
 
-from cluster_of_nodes import Place
+from cluster_of_nodes import NodeFactory
 
 import wetware
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -9,7 +9,7 @@ SPIN = b'(module (func (export "_start") (loop (br 0))))'
 
 
 async def test_store_blobs_and_process_control_work_locally_and_remotely(tmp_path):
-    async with wetware.Node(data=tmp_path / "data") as node, Place(tmp_path) as place:
+    async with wetware.Node(data=tmp_path / "data") as node, NodeFactory(tmp_path) as place:
         await place.start(node)
         async with wetware.connect(runtime=place.runtime, key=ephemeral_key()) as client:
             remote = await client.reached()

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from cluster_of_nodes import CAP, IdleNode, Place, all_see_all, until
+from cluster_of_nodes import TIMEOUT_SECONDS, IdleNode, NodeFactory, all_see_all, until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.cluster.core.login import AccountSigner
@@ -24,12 +24,12 @@ ANNA, BERT, CARL = ephemeral_key(), ephemeral_key(), ephemeral_key()
 
 @pytest.fixture
 async def place(tmp_path):
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         yield place
 
 
 def client(place, key, **options):
-    return connect(**{"runtime": place.runtime, "key": key, "timeout": CAP, **options})
+    return connect(**{"runtime": place.runtime, "key": key, "timeout": TIMEOUT_SECONDS, **options})
 
 
 async def at_the_terminal(stack_vat, place, node, key):

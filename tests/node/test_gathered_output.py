@@ -10,8 +10,8 @@ from guests import build
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
 from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.loading.gathering import BUFFER_BYTES, WRITTEN, gather
 from wetware.wasm.loading.module import read_module
+from wetware.wasm.loading.output_buffering import BUFFER_BYTES, BUFFER_MEMORY_EXPORT, add_output_buffering
 from wetware.wasm.streams.outputs import FileOutput
 
 WRITER = """(module
@@ -63,13 +63,13 @@ async def ended(node, body, **options):
 
 def test_rewrite_changes_only_write_calls_and_is_idempotent():
     before = writer("(call $lines (i32.const 9) (i32.const 1))")
-    after = gather(before)
+    after = add_output_buffering(before)
     old, new = read_module(before), read_module(after)
-    assert new.export(WRITTEN)
+    assert new.export(BUFFER_MEMORY_EXPORT)
     assert (len(new.functions), len(new.memories)) == (len(old.functions) + 1, 2)
-    assert gather(after) is after
+    assert add_output_buffering(after) is after
     silent = wat_to_wasm(b'(module (memory (export "memory") 1) (func (export "_start")))')
-    assert gather(silent) is silent
+    assert add_output_buffering(silent) is silent
 
 
 async def test_all_output_arrives_in_order(node):

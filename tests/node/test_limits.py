@@ -24,7 +24,7 @@ from wetware import Dir, Node
 from wetware.errors import LimitError, LocalError
 from wetware.node import Limits
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.wasm.memory_maps import MAPS
+from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET
 from wetware.wasm.program import Program
 
 PAGE = 65536
@@ -247,13 +247,13 @@ async def test_node_process_limit_is_enforced():
 
 @IN_THE_NODE
 async def test_directory_access_counts_extra_memory_maps(node, tmp_path):
-    before, counted = MAPS.used, []
+    before, counted = MEMORY_MAP_BUDGET.used, []
     for function, dirs in (("fd_readdir", []), ("fd_read", [Dir(tmp_path)]), ("fd_readdir", [Dir(tmp_path)])):
         process = await node.spawn(guest(SLEEP_BODY, "poll_oneoff", function), dirs=dirs)
-        counted.append(MAPS.used - before)
+        counted.append(MEMORY_MAP_BUDGET.used - before)
         process.kill()
         await process.wait()
-        assert MAPS.used == before
+        assert MEMORY_MAP_BUDGET.used == before
     assert counted == [5, 5, 8]
 
 
@@ -261,8 +261,8 @@ async def test_directory_access_counts_extra_memory_maps(node, tmp_path):
 async def test_many_memories_hit_the_map_limit(node, monkeypatch):
     """A process is charged for its maps, so a few with a hundred memories cannot crowd out the rest."""
     many = await node.load(guest(SLEEP_BODY, "poll_oneoff", before="(memory 1)" * 99))
-    before = MAPS.used
-    monkeypatch.setattr(MAPS, "allowed", before + 1000)
+    before = MEMORY_MAP_BUDGET.used
+    monkeypatch.setattr(MEMORY_MAP_BUDGET, "allowed", before + 1000)
     crowd = [await node.spawn(many) for _ in range(3)]
     with pytest.raises(LimitError) as caught:
         await node.spawn(many)
@@ -271,7 +271,7 @@ async def test_many_memories_hit_the_map_limit(node, monkeypatch):
     for process in [*crowd, small]:
         process.kill()
         await process.wait()
-    assert MAPS.used == before
+    assert MEMORY_MAP_BUDGET.used == before
 
 
 def maps_now():

@@ -9,8 +9,8 @@ from node_guests import CAP, guest
 
 from wetware import Dir, Node
 from wetware.process.reasons import Killed
-from wetware.wasm.hostcall import CURRENT
-from wetware.wasm.loop_thread import AFFINITY_AFTER
+from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.loop_thread import AFFINITY_THRESHOLD
 from wetware.wasm.streams.channel import Reader
 from wetware.wasm.thread_hop import MIN_HOP_NS, Thresholds
 
@@ -127,7 +127,7 @@ async def test_guest_with_long_slices_is_kept_off_the_loop(node):
         await peer.trip()
     while not program.debt:  # retry until the long slice happens to run on the loop thread
         await peer.trip(b"\1")
-        for _ in range(2 * AFFINITY_AFTER):
+        for _ in range(2 * AFFINITY_THRESHOLD):
             await peer.trip()
     owed, before = program.debt, peer.on_loop
     async with asyncio.timeout(CAP):
@@ -162,7 +162,7 @@ async def test_polling_guest_moves_to_the_loop_and_gets_replies(node):
     within = asyncio.Event()
 
     def answer(content):
-        if CURRENT.get(get_ident()) is process.fiber:
+        if CURRENT_FIBERS.get(get_ident()) is process.fiber:
             within.set()
         process.channel.feed(content)
 
@@ -199,7 +199,7 @@ async def test_guest_that_only_yields_moves_from_the_event_loop_to_a_runner_thre
 
 async def test_guest_with_directories_stays_on_runner_threads(node, tmp_path):
     peer = await spawned(node, dirs=[Dir(tmp_path)])
-    for _ in range(AFFINITY_AFTER + 50):
+    for _ in range(AFFINITY_THRESHOLD + 50):
         await peer.trip()
     assert not peer.on_loop
 
@@ -243,12 +243,12 @@ async def test_only_eligible_processes_start_on_the_loop(node):
     program = SimpleNamespace(brief=True, first_ns=APART.tiny, reads_first=False)
     fiber = SimpleNamespace(program=program, suspended=False, has_files=False, store=0)
     asyncio.get_running_loop().call_soon(int)  # other work is ready
-    assert loop_thread.begins(fiber)
+    assert loop_thread.should_start_inline(fiber)
     program.first_ns += 1  # its first slice is long enough to delay that work
-    assert not loop_thread.begins(fiber)
+    assert not loop_thread.should_start_inline(fiber)
     loop_thread._callbacks.ready = None  # as if no other work were ready
-    assert loop_thread.begins(fiber)
+    assert loop_thread.should_start_inline(fiber)
     program.reads_first = True  # an interpreter, which should start first
-    assert not loop_thread.begins(fiber)
+    assert not loop_thread.should_start_inline(fiber)
     fiber.store = 1
-    assert loop_thread.begins(fiber)
+    assert loop_thread.should_start_inline(fiber)

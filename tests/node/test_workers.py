@@ -14,7 +14,7 @@ from node_guests import EMPTY, SLEEPING, SPIN, exiting, settled, until
 from wetware import Limits
 from wetware.errors import LocalError
 from wetware.process.reasons import Exited, Killed, Limit, Trapped
-from wetware.wasm.isolation.messages import ENDED, HOLDS, POLL_INPUT, READ, WRITE, message
+from wetware.wasm.isolation.messages import ENDED, MEMORY_SIZE, POLL_INPUT, READ, WRITE, message
 from wetware.wasm.isolation.stream_server import StreamServer
 from wetware.wasm.streams.inputs import CLOSED, BytesInput
 from wetware.wasm.streams.outputs import Capture
@@ -117,7 +117,7 @@ class Listener:
     def __init__(self):
         self.heard = asyncio.get_running_loop().create_future()
 
-    def holds(self, count):
+    def on_memory_size(self, count):
         assert count == 1 << 63
 
     def ended(self, said):
@@ -126,7 +126,7 @@ class Listener:
     def lost(self):
         self.heard.set_result(("lost", None))
 
-    def refused(self, error):
+    def on_protocol_error(self, error):
         self.heard.set_result(("refused", str(error)))
 
 
@@ -147,7 +147,7 @@ async def served(*said, stdin=CLOSED):
     [
         message(99),
         message(READ, b"123"),
-        message(HOLDS, b"1234567"),
+        message(MEMORY_SIZE, b"1234567"),
         message(WRITE),
         message(ENDED, b"{"),
         message(ENDED, b"[" * 100_000),
@@ -164,7 +164,7 @@ async def test_invalid_worker_message_is_refused(said):
 
 async def test_worker_can_access_only_its_own_streams():
     said = [message(WRITE, bytes([number]) + b"x") for number in (0, 1, 2, 3, 255)]
-    said += [message(HOLDS, (1 << 63).to_bytes(8, "little")), message(ENDED, b"{}")]
+    said += [message(MEMORY_SIZE, (1 << 63).to_bytes(8, "little")), message(ENDED, b"{}")]
     async with served(*said) as (_, heard, output, _):
         assert await heard == ("ended", {})
         assert output.read_nowait() == b"xx"

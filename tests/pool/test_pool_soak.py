@@ -11,7 +11,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from started_nodes import CAP, StartedNode, started
+from started_nodes import WAIT_SECONDS, StartedNode, started
 
 pytestmark = [pytest.mark.nightly, *PYTHON_GUESTS]
 
@@ -71,7 +71,7 @@ async def test_each_result_arrives_exactly_once(tmp_path):
         other = await asyncio.create_subprocess_exec(
             sys.executable, "-c", CLIENT, address, stdout=asyncio.subprocess.PIPE, env=env
         )
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             for _ in range(6):
                 assert await other.stdout.readline() == b"begun\n"
             assert len(await left(client)) == 6

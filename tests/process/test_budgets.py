@@ -5,7 +5,7 @@ import random
 import pytest
 
 from wetware.errors import LimitError
-from wetware.process.budget import Budget, spend, take_memory
+from wetware.process.budget import Budget, charge_cpu, charge_memory
 from wetware.process.reasons import Exited, Limit
 from wetware.process.stimuli import Released, Spawn, Started, Stopped
 from wetware.process.table import ProcessTable
@@ -83,18 +83,18 @@ def test_ended_process_releases_its_budget():
 def test_memory_is_charged_to_all_budgets_or_none():
     outer, inner = Budget(memory=100), Budget(memory=1000)
     budgets = (outer, inner)
-    assert take_memory(budgets, 60) is None
-    assert take_memory(budgets, 41) == Limit("total-memory", 101, 100)
+    assert charge_memory(budgets, 60) is None
+    assert charge_memory(budgets, 41) == Limit("total-memory", 101, 100)
     assert (outer.held, inner.held) == (60, 60)
     outer.memory = 10
-    assert take_memory(budgets, -20) is None, "giving back is always possible"
+    assert charge_memory(budgets, -20) is None, "giving back is always possible"
     assert (outer.held, inner.held) == (40, 40)
 
 
 def test_cpu_time_is_still_counted_after_the_limit_is_exceeded():
     outer, inner = Budget(cpu=2.0), Budget()
-    assert spend((outer, inner), 2_000_000_000) is None
-    assert spend((outer, inner), 500_000_000) == Limit("total-cpu", 2.5, 2.0)
+    assert charge_cpu((outer, inner), 2_000_000_000) is None
+    assert charge_cpu((outer, inner), 500_000_000) == Limit("total-cpu", 2.5, 2.0)
     assert outer.is_cpu_exceeded
     assert not inner.is_cpu_exceeded
 

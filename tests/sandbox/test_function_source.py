@@ -6,7 +6,7 @@ import functools
 import pytest
 
 from wetware.errors import LocalError
-from wetware.sandbox.function_source import call_of
+from wetware.sandbox.function_source import source_with_call
 
 RATE = 2
 
@@ -32,8 +32,8 @@ def test_top_level_and_nested_functions_run_from_source():
     b"""
         return number, text, [n + 1 for n in range(2)]
 
-    assert _result(call_of(area, "item"), item=2) == (13, "Two lines:\n    of text.")
-    assert _result(call_of(inner, "item"), item=2) == (2, "a\n    b", [1, 2])
+    assert _result(source_with_call(area, "item"), item=2) == (13, "Two lines:\n    of text.")
+    assert _result(source_with_call(inner, "item"), item=2) == (2, "a\n    b", [1, 2])
 
 
 def test_async_function_is_awaited():
@@ -43,10 +43,10 @@ def test_async_function_is_awaited():
         await asyncio.sleep(0)
         return await rate(number)
 
-    source = call_of(later, "item", ["rate"])
+    source = source_with_call(later, "item", ["rate"])
     assert source.endswith("\nawait later(item)")
     with pytest.raises(LocalError, match="uses 'rate'"):
-        call_of(later, "item")
+        source_with_call(later, "item")
 
 
 def rate(number):
@@ -78,6 +78,6 @@ def test_function_with_unavailable_names_is_rejected():
         (asyncio.Queue().put, "is not a plain function"),
     ]:
         with pytest.raises(LocalError, match=why):
-            call_of(function, "item")
-    assert _result(call_of(rate, "item", ["RATE"]), item=2, RATE=5) == 10
-    assert _result(call_of(default, "item", ["RATE"]), item=2, RATE=5) == 2
+            source_with_call(function, "item")
+    assert _result(source_with_call(rate, "item", ["RATE"]), item=2, RATE=5) == 10
+    assert _result(source_with_call(default, "item", ["RATE"]), item=2, RATE=5) == 2

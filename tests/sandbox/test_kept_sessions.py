@@ -11,8 +11,8 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Limits, Node
 from wetware.errors import ClosedError, LocalError
-from wetware.sandbox.snapshots import kept_sessions
-from wetware.sandbox.snapshots.kept_sessions import NoSessionError
+from wetware.sandbox.snapshots import session_index
+from wetware.sandbox.snapshots.session_index import NoSessionError
 
 pytestmark = PYTHON_GUESTS
 
@@ -30,7 +30,7 @@ async def test_idle_session_is_saved_and_resumed(node):
             assert (await python.run("x += 1; x")).value == number
             assert await python._process.monitor()  # it is saved and stopped
             assert python.alive
-    [kept] = (await node.sessions.kept()).all()
+    [kept] = (await node.sessions.index()).all()
     assert kept.name == "ada"
 
 
@@ -46,7 +46,7 @@ async def test_session_survives_a_node_restart(tmp_path):
                 assert (await python.run("x += 1; x")).value == number
             async with node.interpreter(keep="eve") as python:
                 assert not (await python.run("x")).ok
-            assert len((await node.sessions.kept()).all()) == 2
+            assert len((await node.sessions.index()).all()) == 2
 
 
 async def test_session_cannot_be_opened_twice(node):
@@ -65,7 +65,7 @@ async def test_sessions_are_found_and_removed_by_name_or_cid(node, tmp_path):
     async with node.interpreter() as python:
         await python.run("x = 1")
         saved = await python.save()
-    kept = await node.sessions.kept()
+    kept = await node.sessions.index()
     assert [session.name for session in kept.all()] == [str(saved)]
     kept.put(saved.cid, "ada")
     kept.remove(str(saved))
@@ -85,12 +85,12 @@ async def test_expired_sessions_are_deleted(node, tmp_path, monkeypatch):
     async with node.interpreter(keep="ada", expires="1h") as python:
         await python.run("x = 1")
         saved = await python.save(expires="1d")
-    kept = await node.sessions.kept()
+    kept = await node.sessions.index()
     assert {session.name for session in kept.all()} == {"ada", str(saved)}
     now = time.time()
-    monkeypatch.setattr(kept_sessions.time, "time", lambda: now + 7200)
+    monkeypatch.setattr(session_index.time, "time", lambda: now + 7200)
     assert [session.name for session in kept.all()] == [str(saved)]
-    monkeypatch.setattr(kept_sessions.time, "time", lambda: now + 100_000)
+    monkeypatch.setattr(session_index.time, "time", lambda: now + 100_000)
     async with node.interpreter() as python:
         new = await python.save()
     names = [path for path in (tmp_path / "sessions").iterdir() if not path.suffix]

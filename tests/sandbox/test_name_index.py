@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 from blob_files import put, write_files
 
-from wetware.sandbox.snapshots.kept_sessions import KeptSessions
 from wetware.sandbox.snapshots.name_index import NameIndex
+from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.services.blobs.store import BlobStore
 
 
@@ -26,7 +26,7 @@ def session(store, tmp_path):
 
 
 def test_saving_again_reads_no_records_of_other_sessions(store, session, monkeypatch):
-    kept, shared, first, second = KeptSessions(store), session(0), session(1), session(2)
+    kept, shared, first, second = SessionIndex(store), session(0), session(1), session(2)
     for number in range(5):
         kept.put(shared, f"other{number}")
     kept.put(first, "ada")
@@ -41,7 +41,7 @@ def test_saving_again_reads_no_records_of_other_sessions(store, session, monkeyp
 
 
 def test_a_session_stays_until_its_last_name_is_removed(store, session):
-    kept, cid = KeptSessions(store), session(0)
+    kept, cid = SessionIndex(store), session(0)
     kept.put(cid, "ada")
     kept.put(cid, "bob")
     assert kept.remove("ada") is None
@@ -50,7 +50,7 @@ def test_a_session_stays_until_its_last_name_is_removed(store, session):
 
 
 def test_a_name_from_a_version_without_the_index_keeps_its_session(store, session):
-    kept, cid = KeptSessions(store), session(0)
+    kept, cid = SessionIndex(store), session(0)
     kept.put(cid, "ada")
     kept._path("fork").write_text(json.dumps({"name": "fork", "owner": "", "cid": str(cid)}))
     kept.put(session(1), "ada")
@@ -61,7 +61,7 @@ def test_sessions_can_be_removed_if_the_index_cannot_be_written(store, session, 
     def full(*_):
         raise OSError(28, "No space left on device")
 
-    kept, cid = KeptSessions(store), session(0)
+    kept, cid = SessionIndex(store), session(0)
     kept.put(cid, "ada")
     kept._path("fork").write_text(json.dumps({"name": "fork", "owner": "", "cid": str(cid)}))
     monkeypatch.setattr(NameIndex, "add", full)

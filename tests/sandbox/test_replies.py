@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from wetware.sandbox.replies import MAX_REPLY, cut_reply
+from wetware.sandbox.replies import MAX_REPLY, extract_reply
 
 TOKEN = "0" * 32
 
@@ -16,14 +16,14 @@ def written(reply, after=b""):
 
 def test_reply_is_removed_from_the_output():
     output = written({"value": 1, "files": [["a/b", 2]]}, b"hiafter")
-    assert cut_reply(output, TOKEN) == {"value": 1, "files": {"a/b": b"hi"}}
+    assert extract_reply(output, TOKEN) == {"value": 1, "files": {"a/b": b"hi"}}
     assert output == b"beforeafter"
 
 
 def test_files_with_escaping_paths_are_dropped():
     names = ["../a", "/a", "a/../../b", "", ".", "kept"]
     output = written({"files": [[name, 1] for name in names]}, b"123456")
-    assert cut_reply(output, TOKEN) == {"files": {"kept": b"6"}}
+    assert extract_reply(output, TOKEN) == {"files": {"kept": b"6"}}
     assert output == b"before"
 
 
@@ -47,5 +47,5 @@ def test_files_with_escaping_paths_are_dropped():
 )
 def test_malformed_reply_stays_in_the_output(output):
     before = bytes(output)
-    assert cut_reply(bytearray(output), TOKEN) is None
+    assert extract_reply(bytearray(output), TOKEN) is None
     assert bytes(output) == before

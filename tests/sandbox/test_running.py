@@ -9,7 +9,7 @@ from memory_cluster import Cluster
 from wetware.errors import BrokenError, LocalError
 from wetware.process.reasons import Exited, NodeLost
 from wetware.sandbox.replies import framed, new_token
-from wetware.sandbox.running import Running
+from wetware.sandbox.running import ActiveRun
 
 pytestmark = PYTHON_GUESTS
 
@@ -99,8 +99,8 @@ class Ended:
 
 
 async def test_broken_output_stream_is_reported_as_node_lost():
-    assert await Running(Ended(b"a", breaks=True)).finish() == (NodeLost("anna"), None)
-    whole = Running(Ended(b"a", b"b"))
+    assert await ActiveRun(Ended(b"a", breaks=True)).finish() == (NodeLost("anna"), None)
+    whole = ActiveRun(Ended(b"a", b"b"))
     assert await whole.finish() == (Exited(0), None)
     assert whole.output == b"ab"
 
@@ -108,6 +108,6 @@ async def test_broken_output_stream_is_reported_as_node_lost():
 async def test_on_output_never_sees_reply_bytes():
     token, told = new_token(), []
     content = b"\xc3" + b"\xa4 " + token[:9].encode() + b"|" + token.encode() + framed(b"reply")
-    running = Running(Ended(*[bytes([byte]) for byte in content]), token, 1 << 20, told.append)
+    running = ActiveRun(Ended(*[bytes([byte]) for byte in content]), token, 1 << 20, told.append)
     await running.finish()
     assert "".join(told) == "ä " + token[:9] + "|"

@@ -17,11 +17,11 @@ from wetware import Dir, Limits, Node
 from wetware.errors import LimitError, LocalError, RemoteError
 from wetware.services.blobs.client import Blobs
 from wetware.wasm import memory_image
+from wetware.wasm.dirty_pages import PAGE, OwnedFile
 from wetware.wasm.isolation.messages import MessageError
-from wetware.wasm.isolation.rested import WorkerSnapshot, new_file
+from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot, new_file
 from wetware.wasm.python.session_format import Description, InvalidSessionError, decode, encode
-from wetware.wasm.wasi2.file_tree import FileTree, Saved, Space
-from wetware.wasm.written_pages import PAGE, HeldFile
+from wetware.wasm.wasi2.file_tree import FileTree, SavedFile, Space
 
 pytestmark = PYTHON_GUESTS
 
@@ -361,7 +361,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
 def test_mutated_description_is_refused_or_stays_in_bounds():
     """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
-    files = [Saved("a", 2, 5, b"12"), Saved("b", 3, 5, None), Saved("b/c", 4, 5, "a")]
+    files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]
     good = Description("python", 4 << 16, [(1, 2, 0, 0), (9, 1, 1, 3)], files, 5, 6, Limits(cpu=1))
     sizes = {"pages/0": 2 * PAGE, "pages/1": 4 * PAGE}
     assert decode(encode(good), b"12", 3 << 16, sizes) == good
@@ -447,7 +447,7 @@ async def test_page_files_are_closed_without_gc(tmp_path):
                 await node.sessions.remove(before)
             gc.set_debug(gc.DEBUG_SAVEALL)
             gc.collect()
-            assert not [each for each in gc.garbage if isinstance(each, HeldFile)]
+            assert not [each for each in gc.garbage if isinstance(each, OwnedFile)]
         finally:
             gc.set_debug(0)
             gc.garbage.clear()

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from blob_nodes import blob_nodes
 from guests_fixtures import PYTHON_GUESTS
-from node_fleet import CAP, Fleet
+from node_fleet import WAIT_SECONDS, Fleet
 
 from wetware import Limits, RemoteNode, connect
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -23,7 +23,7 @@ numbers = squares(); seen = [next(numbers), next(numbers)]
 
 async def keeping(world):
     """Return the numbers of the nodes that store a saved session."""
-    return [n for n, node in enumerate(world.nodes) if (await node.sessions.kept()).all()]
+    return [n for n, node in enumerate(world.nodes) if (await node.sessions.index()).all()]
 
 
 async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
@@ -41,7 +41,7 @@ async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
             assert (await python.run("[*seen, next(numbers)]")).value == [0, 1, 4]
         await world.nodes[0].sessions.remove(saved)
         for node in world.nodes:
-            assert str(saved) not in [found.name for found in (await node.sessions.kept()).all()]
+            assert str(saved) not in [found.name for found in (await node.sessions.index()).all()]
 
 
 async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
@@ -84,7 +84,7 @@ async def test_forked_session_resumes_after_its_node_is_killed(tmp_path):
     try:
         first, second = (fleet.start("--data", tmp_path / name, "--compile-time", "10m") for name in "12")
         fleet.meet([first, second])
-        async with connect([first.address], runtime=runtime, key=key, timeout=CAP) as client:
+        async with connect([first.address], runtime=runtime, key=key, timeout=WAIT_SECONDS) as client:
             node = RemoteNode(client.session)
             async with node.interpreter(packages=["numpy"]) as python:
                 result = await python.run(
@@ -103,7 +103,7 @@ async def test_forked_session_resumes_after_its_node_is_killed(tmp_path):
                 saved = str(await tries[best].save(copies=2))
                 first.kill()
         async with (
-            connect([second.address], runtime=runtime, key=key, timeout=CAP) as client,
+            connect([second.address], runtime=runtime, key=key, timeout=WAIT_SECONDS) as client,
             RemoteNode(client.session).interpreter(start=saved) as python,
         ):
             result = await python.run("[float(table[-1]), next(numbers), seen]")

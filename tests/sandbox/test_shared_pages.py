@@ -6,15 +6,15 @@ import random
 import pytest
 
 from wetware.sandbox.snapshots.shared_pages import MIN_PACK_BYTES, SharedPages
+from wetware.wasm.dirty_pages import PAGE, OwnedFile
 from wetware.wasm.memory_image import Run
-from wetware.wasm.written_pages import PAGE, HeldFile
 
 PAGES = MIN_PACK_BYTES // PAGE + 4
 
 
 def memory(content):
     """Return the pages of a memory, starting at its second page."""
-    file = HeldFile(os.memfd_create("test"))
+    file = OwnedFile(os.memfd_create("test"))
     os.pwrite(file.descriptor, content, 0)
     return [Run(PAGE, len(content), file, 0)]
 
@@ -30,9 +30,9 @@ def pages():
 
 def test_later_session_reuses_unchanged_pages(pages):
     shared = SharedPages()
-    first = shared.shared(memory(pages), "ada")
+    first = shared.deduplicate_runs(memory(pages), "ada")
     changed = pages[: 2 * PAGE] + bytes(PAGE) + pages[3 * PAGE :]
-    second = shared.shared(memory(changed), "ada")
+    second = shared.deduplicate_runs(memory(changed), "ada")
     assert content_of(first) == pages
     assert content_of(second) == changed
     assert [run.size for run in second if run.file is not first[0].file] == [PAGE]
@@ -41,7 +41,7 @@ def test_later_session_reuses_unchanged_pages(pages):
 def test_accounts_share_no_pages(pages):
     """A session references whole files, so another account's files would expose pages that it never had."""
     shared = SharedPages()
-    of_ada = shared.shared(memory(pages), "ada")
-    of_bob = shared.shared(memory(pages[:PAGE]), "bob")
+    of_ada = shared.deduplicate_runs(memory(pages), "ada")
+    of_bob = shared.deduplicate_runs(memory(pages[:PAGE]), "bob")
     assert content_of(of_bob) == pages[:PAGE]
     assert {run.file for run in of_ada}.isdisjoint(run.file for run in of_bob)

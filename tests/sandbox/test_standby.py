@@ -22,14 +22,14 @@ async def ready():
 async def waiting(node):
     """Wait until all standby interpreters are ready, and return them."""
     ahead = node._parts[2]._ahead
-    while ahead.ready < COUNT:  # noqa: ASYNC110 - nobody tells
+    while ahead.ready_count < COUNT:  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.001)
     assert len(ahead._prestarted) == COUNT
     return list(ahead._prestarted)
 
 
 async def test_standby_pool_fills_after_the_first_run(ready):
-    assert ready._parts[2]._ahead.ready == 0
+    assert ready._parts[2]._ahead.ready_count == 0
     await ready.run("x = 1")
     before = await waiting(ready)
     results = await asyncio.gather(*(ready.run("x", values={"x": number}) for number in range(COUNT)))

@@ -5,19 +5,19 @@ import random
 
 import pytest
 from blob_files import write_files
-from memory_cluster import CAP, until
+from memory_cluster import WAIT_SECONDS, until
 
 from wetware.capnp.rpc.vat import Vat
 from wetware.errors import ClosedError, RemoteError
 from wetware.schema.blobs_capnp import BlobSource, BlobSource_Server
-from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES
 from wetware.services.blobs.fetch import BlobFetcher
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore, NoBlobError
 from wetware.services.blobs.transfer import MAX_REQUESTS_PER_HOLDER
 
 FILES = {
-    "large": random.Random(4).randbytes(80 * PIECE + 5),
+    "large": random.Random(4).randbytes(80 * PIECE_BYTES + 5),
     **{f"small/{number}": b"%d" % number for number in range(50)},
 }
 
@@ -88,7 +88,7 @@ vats = []
 
 @pytest.fixture(autouse=True)
 async def _bounded():
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         yield
         for vat in vats:
             await vat.close()

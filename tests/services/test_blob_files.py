@@ -9,11 +9,11 @@ from blob_files import read_files, write_files
 from memory_cluster import until
 
 from wetware.errors import LimitError, LocalError
-from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.local_download import LocalDownload
 from wetware.services.blobs.local_files import scan, scan_in_thread
 
-FILES = {"a": os.urandom(2 * PIECE + 7), "b/c": b"one", "b/run": b"#!", "empty": b"", "nothing": None}
+FILES = {"a": os.urandom(2 * PIECE_BYTES + 7), "b/c": b"one", "b/run": b"#!", "empty": b"", "nothing": None}
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import pytest
 from wetware.errors import LimitError, LocalError
 from wetware.services.blobs.core import manifest as limits
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
-from wetware.services.blobs.core.manifest import PIECE, Entry, InvalidManifestError, Manifest
+from wetware.services.blobs.core.manifest import PIECE_BYTES, Entry, InvalidManifestError, Manifest
 
 ONE = digest_of(b"one")
 
@@ -76,7 +76,7 @@ def test_inconsistent_sizes_are_rejected():
     for entry in (
         Entry("a", 4),
         Entry("a", 0, ONE),
-        Entry("a", PIECE + 1, ONE),
+        Entry("a", PIECE_BYTES + 1, ONE),
         a_folder,
     ):
         with pytest.raises(InvalidManifestError):
@@ -86,12 +86,17 @@ def test_inconsistent_sizes_are_rejected():
 
 
 def test_chunk_numbers_map_to_files_and_offsets():
-    files = [Entry("a", 2 * PIECE + 5, ONE * 3), Entry("b"), Entry("c", 3, ONE), Entry("d", PIECE, ONE)]
+    files = [
+        Entry("a", 2 * PIECE_BYTES + 5, ONE * 3),
+        Entry("b"),
+        Entry("c", 3, ONE),
+        Entry("d", PIECE_BYTES, ONE),
+    ]
     blob = Manifest(files, directory=True)
     assert blob.count == 5
-    assert list(blob.sizes()) == [PIECE, PIECE, 5, 3, PIECE]
+    assert list(blob.sizes()) == [PIECE_BYTES, PIECE_BYTES, 5, 3, PIECE_BYTES]
     assert list(blob.run(0, 5)) == [blob.piece(number) for number in range(5)]
-    assert blob.piece(2) == (0, 2, 2 * PIECE, 5)
+    assert blob.piece(2) == (0, 2, 2 * PIECE_BYTES, 5)
     assert blob.piece(3) == (2, 0, 0, 3)
     assert list(blob.run(5, 0)) == []
 

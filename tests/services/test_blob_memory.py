@@ -4,7 +4,7 @@ import random
 from pathlib import Path
 
 import pytest
-from node_fleet import CAP, Fleet, until
+from node_fleet import WAIT_SECONDS, Fleet, until
 
 GROWTH = 120 << 20
 """Allowed growth of a node's memory in bytes, for any file size. About 30 chunks are in flight."""
@@ -51,7 +51,7 @@ def test_transfer_uses_constant_memory(fleet, tmp_path, size):
     fleet.ww("blob", "put", "--all", tmp_path / "small", code=0)
     before = [memory(node) for node in nodes]
     command = fleet.command("blob", "put", "--all", large)
-    assert command.wait(timeout=CAP + size / 1e6) == 0
+    assert command.wait(timeout=WAIT_SECONDS + size / 1e6) == 0
     command.communicate()
     grown = [memory(node) - had for node, had in zip(nodes, before, strict=True)]
     assert max(grown) < GROWTH, grown
@@ -74,7 +74,7 @@ def test_killed_node_resumes_its_transfer(fleet, tmp_path):
 
     until(begun)
     two.kill()
-    assert getting.wait(timeout=CAP) == 1
+    assert getting.wait(timeout=WAIT_SECONDS) == 1
     getting.communicate()
     assert list(incoming.iterdir())
     again = start(fleet, "b")

@@ -11,14 +11,14 @@ from blob_files import check, put, read_files, write_files
 
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs import space
-from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.incoming import BusyError, IncomingBlob, WrongPieceError
 from wetware.services.blobs.local_files import scan
 from wetware.services.blobs.store import BlobStore, NoBlobError
 from wetware.services.blobs.trees import open_tree
 from wetware.services.blobs.upload import Upload
 
-MANY = random.Random(3).randbytes(3 * PIECE + 100)
+MANY = random.Random(3).randbytes(3 * PIECE_BYTES + 100)
 FILES = {"a": b"one", "b/c": MANY, "b/d": b"one", "b/empty": b"", "nothing/here": None}
 
 
@@ -43,7 +43,7 @@ def test_directory_is_readable_after_reopen(store, tmp_path):
     with open_tree(again, cid) as tree:
         assert read_files(tree.path) == FILES
         assert open_tree(again, cid).path == tree.path
-    assert again.read(cid, "b/c", PIECE - 1, 5) == MANY[PIECE - 1 : PIECE + 4]
+    assert again.read(cid, "b/c", PIECE_BYTES - 1, 5) == MANY[PIECE_BYTES - 1 : PIECE_BYTES + 4]
     assert again.read(cid, "b/c", len(MANY), 5) == b""
     found = again.stored(cid)
     assert (found.files, found.directory, found.pinned, found.name) == (4, True, True, "data")
@@ -132,8 +132,8 @@ def test_corrupt_chunk_is_not_written(store, tmp_path):
 
 def test_only_missing_chunks_are_requested(store, tmp_path):
     put(store, a_file(tmp_path, MANY))
-    zeros, new = bytes(2 * PIECE), b"new" * 1000
-    files = {"same": MANY, "grown": MANY[: 3 * PIECE] + new, "new": new, "new too": new, "zeros": zeros}
+    zeros, new = bytes(2 * PIECE_BYTES), b"new" * 1000
+    files = {"same": MANY, "grown": MANY[: 3 * PIECE_BYTES] + new, "new": new, "new too": new, "zeros": zeros}
     blob = scan(write_files(tmp_path / "data", files))
     incoming = IncomingBlob(store, blob.cid, blob.manifest)
     missing = [blob.manifest.piece(number) for number, here in enumerate(incoming.here) if not here]
@@ -168,9 +168,11 @@ def test_version_1_store_is_readable(tmp_path):
 # --- capacity ---
 def bounded(tmp_path, count):
     """Return a store with capacity for `count` blobs of one megabyte, and files for them."""
-    store = BlobStore(tmp_path / "store", count * (PIECE + 2 * space.DISK_BLOCK_BYTES))
+    store = BlobStore(tmp_path / "store", count * (PIECE_BYTES + 2 * space.DISK_BLOCK_BYTES))
     (tmp_path / "files").mkdir()
-    return store, [a_file(tmp_path / "files", random.Random(n).randbytes(PIECE)) for n in range(count + 2)]
+    return store, [
+        a_file(tmp_path / "files", random.Random(n).randbytes(PIECE_BYTES)) for n in range(count + 2)
+    ]
 
 
 def test_least_recently_used_blob_is_evicted(tmp_path):
@@ -189,7 +191,7 @@ def test_least_recently_used_blob_is_evicted(tmp_path):
 def test_pinned_blobs_are_never_evicted(tmp_path):
     store, files = bounded(tmp_path, 2)
     pinned, loose = put(store, files[0], name="mine"), put(store, files[1])
-    big = a_file(tmp_path, b"x" * (2 * PIECE))
+    big = a_file(tmp_path, b"x" * (2 * PIECE_BYTES))
     with pytest.raises(LimitError, match="pinned or in use"):
         put(store, big)
     assert set(store.cids()) == {pinned, loose}  # nothing was evicted needlessly
@@ -266,7 +268,7 @@ def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
     """Sending a guess must not reveal whether a saved session contains it."""
     saved = {"session.json": b"{}", "interpreter.image": MANY, "files": b"pin=1234"}
     put(store, write_files(tmp_path / "saved", saved))
-    for guess in (b"pin=1234", MANY[:PIECE] + MANY[: PIECE + 1]):
+    for guess in (b"pin=1234", MANY[:PIECE_BYTES] + MANY[: PIECE_BYTES + 1]):
         blob = scan(a_file(tmp_path, guess))
         for known in (False, True):  # known once an account has uploaded it
             assert (store.missing(blob.manifest) == 0) == known
@@ -315,7 +317,7 @@ def test_upload_has_the_same_cid_as_scan(store, tmp_path):
     single.write(b"hello\n")
     assert str(single.finish()) == "z22FzFvWZQ5e1YzyswAwRwEyNYGWsvXDbm9mdpGcmNsYGGS25Fasbc"
     dropped = Upload(store)
-    dropped.write(b"x" * PIECE)
+    dropped.write(b"x" * PIECE_BYTES)
     dropped.close()
     assert not names(store.root / "incoming")
     check(store)
@@ -332,12 +334,12 @@ def test_upload_with_an_escaping_path_is_rejected(store):
 
 
 def test_unbounded_upload_hits_the_limit_and_is_cleaned_up(tmp_path, monkeypatch):
-    monkeypatch.setattr("wetware.services.blobs.upload._MAX_RESERVATION_BYTES", PIECE)
-    store = BlobStore(tmp_path / "store", 4 * PIECE)
+    monkeypatch.setattr("wetware.services.blobs.upload._MAX_RESERVATION_BYTES", PIECE_BYTES)
+    store = BlobStore(tmp_path / "store", 4 * PIECE_BYTES)
     upload = Upload(store)
     for _ in range(2):
-        upload.write(b"x" * PIECE)
+        upload.write(b"x" * PIECE_BYTES)
     with pytest.raises(LimitError):
-        upload.write(b"x" * 9 * PIECE)
+        upload.write(b"x" * 9 * PIECE_BYTES)
     upload.close()
     assert store.space.used() == 0

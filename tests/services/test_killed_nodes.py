@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 
 import pytest
-from started_nodes import CAP, StartedNode
+from started_nodes import WAIT_SECONDS, StartedNode
 from stream_server import stream_server
 from web_server import WebServer
 
@@ -40,13 +40,16 @@ class Three:
         for role, node in zip(ROLES, nodes, strict=True):
             client = await stack.enter_async_context(
                 connect(
-                    [node.address], runtime=RuntimeDirectory(path / "run"), key=ephemeral_key(), timeout=CAP
+                    [node.address],
+                    runtime=RuntimeDirectory(path / "run"),
+                    key=ephemeral_key(),
+                    timeout=WAIT_SECONDS,
                 )
             )
             while len(await client.nodes()) < len(ROLES):  # noqa: ASYNC110 - nobody tells a client
                 await asyncio.sleep(0.05)
             three.processes[role] = node.process
-            setattr(three, role, RemoteNode(client.session, timeout=CAP))
+            setattr(three, role, RemoteNode(client.session, timeout=WAIT_SECONDS))
         return three
 
     async def keeper_of(self, role):
@@ -153,11 +156,11 @@ async def echo(reader, writer):
         writer.write(content)
 
 
-@pytest.mark.timeout(4 * CAP)
+@pytest.mark.timeout(4 * WAIT_SECONDS)
 @pytest.mark.parametrize("dead", ROLES)
 async def test_services_handle_a_killed_node(tmp_path, dead):
     async with (
-        asyncio.timeout(3 * CAP),
+        asyncio.timeout(3 * WAIT_SECONDS),
         WebServer({"/": "hello"}) as web,
         stream_server(echo) as port,
         contextlib.AsyncExitStack() as stack,

@@ -5,7 +5,7 @@ import contextlib
 from pathlib import Path
 
 import pytest
-from cluster_of_nodes import CAP, Place
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory
 from guests_fixtures import NEEDS_PYTHON_GUESTS
 from web_server import WebServer
 
@@ -29,7 +29,11 @@ def held(session):
 async def test_policy_grants_network_access_by_name(tmp_path, names):
     policy = Policy("allow", Grant(frozenset(names)))
     assert names <= grant_names()
-    async with asyncio.timeout(CAP), WebServer({"/": "hello"}) as web, Place(tmp_path) as place:
+    async with (
+        asyncio.timeout(TIMEOUT_SECONDS),
+        WebServer({"/": "hello"}) as web,
+        NodeFactory(tmp_path) as place,
+    ):
         options = {"http": f"site.test={web.at}", "tcp": web.at, "policy": policy}
         cluster = await place.start(**options)
         async with connect([cluster.address], runtime=place.runtime, key=ephemeral_key()) as client:
@@ -45,10 +49,10 @@ async def test_policy_leash_counts_across_logins(tmp_path):
         '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmost = { GET = 1 }'
     )
     async with (
-        asyncio.timeout(CAP),
+        asyncio.timeout(TIMEOUT_SECONDS),
         WebServer({"/": "hello"}) as web,
         Node() as node,
-        Place(tmp_path) as place,
+        NodeFactory(tmp_path) as place,
     ):
         cluster = await place.start(node, http=f"site.test={web.at}", policy=policy)
         key = ephemeral_key()
@@ -63,9 +67,9 @@ async def test_policy_leash_counts_across_logins(tmp_path):
 async def test_revocation_closes_only_the_connections_of_that_account(tmp_path):
     """The revoked account cannot open new connections either."""
     async with (
-        asyncio.timeout(CAP),
+        asyncio.timeout(TIMEOUT_SECONDS),
         WebServer({"/": "hello"}) as web,
-        Place(tmp_path) as place,
+        NodeFactory(tmp_path) as place,
         Node() as node,
         contextlib.AsyncExitStack() as stack,
     ):
@@ -97,7 +101,7 @@ async def test_network_grant_can_be_passed_to_a_remote_program(tmp_path):
     async with (
         asyncio.timeout(400),
         WebServer({"/": "hello"}) as web,
-        Place(tmp_path) as place,
+        NodeFactory(tmp_path) as place,
         Node() as node,
     ):
         await node.load(PROGRAM)  # building the interpreter exceeds the time limit for remote programs

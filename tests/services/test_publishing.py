@@ -2,7 +2,7 @@
 
 import asyncio
 
-from pubsub_nodes import CAP, PubSubNetwork, until
+from pubsub_nodes import WAIT_SECONDS, PubSubNetwork, until
 
 from wetware.errors import RemoteError
 from wetware.services.pubsub import receiver
@@ -12,7 +12,7 @@ from wetware.services.pubsub.topic import join
 
 
 async def contents(messages, count):
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         return [(await anext(messages)).content for _ in range(count)]
 
 
@@ -66,7 +66,7 @@ async def test_endless_publisher_does_not_starve_other_tasks():
 
         published = 0
         task = asyncio.ensure_future(other())
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             while not task.done():
                 await topic.publish(b"x" * 1000)
                 published += 1
@@ -89,7 +89,7 @@ async def test_publish_by_a_revoked_account_reports_the_reason():
 
 async def test_small_batches_are_acknowledged_three_at_a_time(monkeypatch):
     """Messages are delivered before the publisher gets its acknowledgement."""
-    monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", CAP)
+    monkeypatch.setattr(receiver, "ACK_DELAY_SECONDS", WAIT_SECONDS)
     async with PubSubNetwork(2) as (here, there), (await here.topic()).subscribe() as messages:
         topic = await there.topic()
         outbox = there.relays._outboxes[here.me]

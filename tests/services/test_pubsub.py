@@ -5,7 +5,7 @@ import contextlib
 import gc
 
 import pytest
-from pubsub_nodes import CAP, LossCountingConsumer, PubSubNetwork, RecordingConsumer, key_of, until
+from pubsub_nodes import WAIT_SECONDS, LossCountingConsumer, PubSubNetwork, RecordingConsumer, key_of, until
 
 from wetware.base import quota as quota_module
 from wetware.capnp.client import release
@@ -103,7 +103,7 @@ async def test_failing_consumer_ends_only_its_subscription(node):
     first = await subscribed(node, topic, bad)
     second = await subscribed(node, topic, good, count=2)
     await topic.publish(msg=b"1")
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         with pytest.raises(RemoteError, match="ValueError"):
             await first
     await topic.publish(msg=b"2")
@@ -186,7 +186,7 @@ async def test_subscription_fails_when_its_node_is_lost(node):
         await ready(node, 1)
         for connection in list(node.net.client.connections):
             connection.kill("the node is gone")
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             with pytest.raises((RemoteError, ClosedError)):
                 await waiting
 

@@ -4,8 +4,8 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import Place
-from pubsub_nodes import CAP, PubSubNetwork, until
+from cluster_of_nodes import NodeFactory
+from pubsub_nodes import WAIT_SECONDS, PubSubNetwork, until
 
 from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster_client import connect
@@ -22,7 +22,7 @@ from wetware.services.pubsub.topic import join, router_of
 @pytest.fixture(autouse=True)
 def _patience(monkeypatch):
     """Wait longer than the default second for subscriptions to propagate, in case the machine is busy."""
-    monkeypatch.setattr(capabilities, "ANNOUNCE_WAIT_SECONDS", CAP)
+    monkeypatch.setattr(capabilities, "ANNOUNCE_WAIT_SECONDS", WAIT_SECONDS)
 
 
 @contextlib.asynccontextmanager
@@ -36,7 +36,7 @@ async def listening(*posts, buffer=1000):
 
 async def take(messages, count):
     got = []
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         while len(got) < count:
             got.append(await anext(messages))
     return [(message.node, message.content, message.lost) for message in got]
@@ -138,7 +138,7 @@ async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
             await take(good, 1)
         gate.set()
         got = 0
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             while got + slow.lost < 100:
                 if len(slow._reader._subscription.mailbox):
                     await anext(slow)
@@ -187,7 +187,7 @@ async def test_departed_node_is_forgotten():
 
 # --- over the cluster's own connections ---
 async def test_pubsub_works_across_a_cluster_and_a_restart(tmp_path):
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         nodes = await place.start_nodes(3)
         async with connect(runtime=place.runtime, key=ephemeral_key()) as client:
             mine = await join(router_of(client.session), "news")
@@ -203,7 +203,7 @@ async def test_pubsub_works_across_a_cluster_and_a_restart(tmp_path):
 
 
 async def test_late_joining_node_can_publish_to_subscribers(tmp_path):
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         one = await place.start()
         topic = await one.topic("news")
         async with topic.subscribe() as messages:
@@ -218,7 +218,7 @@ async def test_topic_requires_the_pubsub_grant(tmp_path):
     from wetware.cluster.core.policy import Policy
 
     policy = Policy.parse('[login]\npolicy = "allow"\ngrant = ["view"]\n')
-    async with Place(tmp_path) as place:
+    async with NodeFactory(tmp_path) as place:
         await place.start(policy=policy)
         async with connect(runtime=place.runtime, key=ephemeral_key()) as client:
             with pytest.raises(Exception, match="pubsub"):

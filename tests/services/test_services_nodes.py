@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import CAP, FAST_FAILURE_DETECTION, Place, all_see_all
+from cluster_of_nodes import FAST_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all
 from memory_cluster import SLEEP
 
 from wetware import Cluster, Node, RemoteNode, connect
@@ -21,10 +21,10 @@ FD_WRITE = b"""(import "wasi_snapshot_preview1" "fd_write" (func (param i32 i32 
 async def three(tmp_path):
     """Provide a client, its sessions on two nodes, and a way to stop the second node."""
     async with (
-        asyncio.timeout(10 * CAP),
+        asyncio.timeout(10 * TIMEOUT_SECONDS),
         Node() as one,
         Node() as other,
-        Place(tmp_path) as place,
+        NodeFactory(tmp_path) as place,
         contextlib.AsyncExitStack() as away,
     ):
         here = await place.start(one)
@@ -33,7 +33,7 @@ async def three(tmp_path):
         )
         await all_see_all([here, there])
         async with connect([here.address], runtime=place.runtime, key=ephemeral_key()) as client:
-            first = RemoteNode(client.session, timeout=CAP)
+            first = RemoteNode(client.session, timeout=TIMEOUT_SECONDS)
             yield first, await first.dial(there.me), away.aclose
 
 
@@ -56,7 +56,7 @@ async def test_a_channel_is_found_and_used_through_another_node(three):
 async def test_a_program_does_not_keep_itself_alive(tmp_path):
     """The program holds its own executor, not the one that spawned it."""
     program = SLEEP.replace(b"(memory", FD_WRITE + b"(memory", 1)  # so that it can request its session
-    async with asyncio.timeout(CAP), Node() as node, Place(tmp_path) as place:
+    async with asyncio.timeout(TIMEOUT_SECONDS), Node() as node, NodeFactory(tmp_path) as place:
         cluster = await place.start(node)
         async with connect([cluster.address], runtime=place.runtime, key=ephemeral_key()) as client:
             request = {"program": {"bytecode": program}, "session": client.session}

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import CAP, Place, all_see_all
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 from memory_cluster import SLEEP
 
 from wetware import Node, RemoteNode, connect
@@ -25,7 +25,7 @@ class World:
         self.stack = contextlib.AsyncExitStack()
 
     async def __aenter__(self):
-        self.place = await self.stack.enter_async_context(Place(self.path))
+        self.place = await self.stack.enter_async_context(NodeFactory(self.path))
         self.node = await self.stack.enter_async_context(Node(runners=1))
         self.cluster = await self.place.start(self.node, volumes={"kept": self.kept}, **self.options)
         return self
@@ -36,14 +36,19 @@ class World:
     async def client(self):
         """Return a logged-in client."""
         client = await self.stack.enter_async_context(
-            connect([self.cluster.address], runtime=self.place.runtime, key=ephemeral_key(), timeout=CAP)
+            connect(
+                [self.cluster.address],
+                runtime=self.place.runtime,
+                key=ephemeral_key(),
+                timeout=TIMEOUT_SECONDS,
+            )
         )
         return RemoteNode(client.session)
 
 
 @pytest.fixture
 async def world(tmp_path):
-    async with asyncio.timeout(CAP), World(tmp_path) as made:
+    async with asyncio.timeout(TIMEOUT_SECONDS), World(tmp_path) as made:
         yield made
 
 
@@ -186,7 +191,7 @@ async def test_volume_works_by_name_and_through_another_node(world, files):
     entry = await world.place.start(await world.stack.enter_async_context(Node(runners=1)))
     await all_see_all([entry, world.cluster])
     client = await world.stack.enter_async_context(
-        connect([entry.address], runtime=world.place.runtime, key=ephemeral_key(), timeout=CAP)
+        connect([entry.address], runtime=world.place.runtime, key=ephemeral_key(), timeout=TIMEOUT_SECONDS)
     )
     here = RemoteNode(client.session)
     there = await here.dial(world.cluster.me)
@@ -202,12 +207,12 @@ async def test_volume_works_by_name_and_through_another_node(world, files):
 
 async def test_policy_grants_volumes_by_name(tmp_path):
     policy = Policy("allow", Grant(frozenset({"exec"})))
-    async with asyncio.timeout(CAP), World(tmp_path, policy=policy) as world:
+    async with asyncio.timeout(TIMEOUT_SECONDS), World(tmp_path, policy=policy) as world:
         with pytest.raises(LocalError, match="has granted none"):
             (await world.client()).volume("kept")
     (tmp_path / "more").mkdir()
     policy = Policy("allow", Grant(frozenset({"exec", "volume:kept"})))
-    async with asyncio.timeout(CAP), World(tmp_path / "more", policy=policy) as world:
+    async with asyncio.timeout(TIMEOUT_SECONDS), World(tmp_path / "more", policy=policy) as world:
         there = await world.client()
         await there.spawn(SLEEP, dirs={"/data": there.volume("kept")})
 
@@ -221,7 +226,7 @@ async def test_a_volume_belongs_to_one_node(world):
 
 @pytest.mark.parametrize("name", ["", "a/b", "a b", "x" * 65])
 async def test_invalid_volume_name_is_rejected(name, tmp_path):
-    async with asyncio.timeout(CAP), Node(runners=1) as node, Place(tmp_path) as place:
+    async with asyncio.timeout(TIMEOUT_SECONDS), Node(runners=1) as node, NodeFactory(tmp_path) as place:
         with pytest.raises(LocalError, match="invalid volume name"):
             await place.start(node, volumes={name: tmp_path})
 
@@ -231,7 +236,7 @@ async def test_unsafe_or_non_directory_path_is_rejected(tmp_path, monkeypatch):
     (tmp_path / "data").mkdir()
     cache_root().mkdir(parents=True, exist_ok=True)
     (tmp_path / "link").symlink_to(cache_root())
-    async with asyncio.timeout(CAP), Node(runners=1) as node, Place(tmp_path) as place:
+    async with asyncio.timeout(TIMEOUT_SECONDS), Node(runners=1) as node, NodeFactory(tmp_path) as place:
         for path in (tmp_path / "data", tmp_path, cache_root(), tmp_path / "link", place.runtime.path, "/"):
             with pytest.raises(LocalError, match="programs could access"):
                 await place.start(node, volumes={"it": path})

@@ -5,7 +5,7 @@ from scripted_connection import ScriptedConnection
 
 from wetware.serving.connection import DISCARD_TIMEOUT_SECONDS, HEADER_TIMEOUT_SECONDS
 from wetware.serving.core.request_head import MAX_HEADER_BYTES
-from wetware.serving.wire.records import LEFT, LENGTH, TAKEN
+from wetware.serving.wire.records import CLIENT_HALF_CLOSED, LENGTH, WINDOW_UPDATE
 
 GET = b"GET / HTTP/1.1\r\nhost: a\r\n\r\n"
 POST = b"POST /up HTTP/1.1\r\nhost: a\r\ncontent-length: 5\r\n\r\n"
@@ -61,12 +61,12 @@ def test_100_continue_is_sent_when_the_request_is_reached():
     talk.answer(b"first")
     talk.waits(40)
     assert talk.heard.endswith(b"first"), "it is the program's turn"
-    talk.asked[1].handle_record(TAKEN, LENGTH.pack(0))
+    talk.asked[1].handle_record(WINDOW_UPDATE, LENGTH.pack(0))
     assert talk.heard == b"HTTP/1.1 100 Continue\r\n\r\n"
     talk.says(b"hello")
     talk.answer(b"second")
     talk.says(expecting.replace(b"HTTP/1.1", b"HTTP/1.0"))
-    talk.asked[2].handle_record(TAKEN, LENGTH.pack(0))
+    talk.asked[2].handle_record(WINDOW_UPDATE, LENGTH.pack(0))
     assert b"100" not in talk.heard
 
 
@@ -234,7 +234,7 @@ def test_half_closed_client_still_gets_its_responses():
     talk = ScriptedConnection()
     talk.says(GET * 2)
     assert talk.connection.eof_received()
-    assert talk.worker.told == [(LEFT, 1)], "the program may want to know"
+    assert talk.worker.told == [(CLIENT_HALF_CLOSED, 1)], "the program may want to know"
     talk.answer(b"first")
     talk.answer(b"second")
     assert talk.heard.endswith(b"second")

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 
 import pytest
-from cluster_of_nodes import CAP, Place
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory
 from guests_fixtures import PYTHON_GUESTS
 from http_client import get
 
@@ -56,12 +56,12 @@ def test_invalid_grant_is_rejected(text):
 @contextlib.asynccontextmanager
 async def at(tmp_path, *, key=None, **options):
     """Provide a node, and an account's session on it."""
-    async with asyncio.timeout(400), Place(tmp_path) as place, Node() as node:
+    async with asyncio.timeout(400), NodeFactory(tmp_path) as place, Node() as node:
         (tmp_path / "app.py").write_bytes(APP)
         await node.load(tmp_path / "app.py")  # building the interpreter may take long
         cluster = await place.start(node, **options)
         async with connect([cluster.address], runtime=place.runtime, key=key or ephemeral_key()) as client:
-            yield node, RemoteNode(client.session, timeout=CAP)
+            yield node, RemoteNode(client.session, timeout=TIMEOUT_SECONDS)
 
 
 @pytest.fixture(autouse=True)

@@ -5,7 +5,7 @@ from scripted_connection import ScriptedConnection
 from wsproto.connection import Connection, ConnectionType
 from wsproto.events import BytesMessage, CloseConnection, Ping, Pong, TextMessage
 
-from wetware.serving.wire.records import ACCEPT, CLOSE, LENGTH, PART, STATUS
+from wetware.serving.wire.records import ACCEPT, BODY_CHUNK, CLOSE, LENGTH, STATUS
 
 KEY = b"dGhlIHNhbXBsZSBub25jZQ=="
 HELLO = (
@@ -100,7 +100,7 @@ def test_pings_are_answered_until_close():
     chat = Chat()
     chat.sends(Ping(b"1"))
     assert chat.gets() == [Pong(b"1")]
-    chat.tells(PART, b"last")
+    chat.tells(BODY_CHUNK, b"last")
     chat.tells(CLOSE, LENGTH.pack(4000) + b"enough")
     chat.says(frame(9, b"2"))
     assert chat.gets() == [BytesMessage(b"last"), CloseConnection(4000, "enough")]

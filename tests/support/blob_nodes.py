@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 
-from cluster_of_nodes import CAP, Place, all_see_all
+from cluster_of_nodes import TIMEOUT_SECONDS, NodeFactory, all_see_all
 
 from wetware import Node, RemoteNode, connect
 from wetware.cluster.keys.key_file import ephemeral_key
@@ -17,7 +17,7 @@ class BlobNodes:
         self.stack = contextlib.AsyncExitStack()
 
     async def __aenter__(self):
-        self.place = await self.stack.enter_async_context(Place(self.path))
+        self.place = await self.stack.enter_async_context(NodeFactory(self.path))
         self.nodes = [Node(runners=1, blob_dir=self.path / f"blobs{n}") for n in range(self.count)]
         for node in self.nodes:
             await self.stack.enter_async_context(node)
@@ -32,16 +32,18 @@ class BlobNodes:
         """Log in to a node, and return the remote node."""
         address = self.clusters[number].address
         client = await self.stack.enter_async_context(
-            connect([address], runtime=self.place.runtime, key=key or ephemeral_key(), timeout=CAP)
+            connect(
+                [address], runtime=self.place.runtime, key=key or ephemeral_key(), timeout=TIMEOUT_SECONDS
+            )
         )
         return RemoteNode(client.session)
 
     async def store(self, number=0):
         """Return a node's own blob store."""
-        return (await self.nodes[number].guests.blobs.opened()).store
+        return (await self.nodes[number].guests.blobs.ensure_open()).store
 
 
 @contextlib.asynccontextmanager
 async def blob_nodes(path, count, **options):
-    async with asyncio.timeout(CAP), BlobNodes(path, count, **options) as made:
+    async with asyncio.timeout(TIMEOUT_SECONDS), BlobNodes(path, count, **options) as made:
         yield made

@@ -13,7 +13,7 @@ from wetware.services.blobs.server import NodeBlobs
 from wetware.services.capstore.server import NodeStore
 from wetware.services.channels.server import NodeChannels
 
-CAP = 60.0
+TIMEOUT_SECONDS = 60.0
 """Seconds after which a waiting test fails."""
 
 FAST_FAILURE_DETECTION = Settings(
@@ -21,7 +21,12 @@ FAST_FAILURE_DETECTION = Settings(
 )
 """Membership settings that detect failures quickly."""
 NO_FAILURE_DETECTION = Settings(
-    tick=0.04, interval=0.2, suspect_after=CAP / 2, dead_after=CAP, sync=1.0, ttl=CAP
+    tick=0.04,
+    interval=0.2,
+    suspect_after=TIMEOUT_SECONDS / 2,
+    dead_after=TIMEOUT_SECONDS,
+    sync=1.0,
+    ttl=TIMEOUT_SECONDS,
 )
 """Membership settings that never declare a node dead, however busy the machine is."""
 
@@ -60,7 +65,7 @@ class IdleNode:
         self.drained = True
 
 
-class Place:
+class NodeFactory:
     """Owns the nodes and directories of one test."""
 
     def __init__(self, path):
@@ -88,11 +93,11 @@ class Place:
 
 
 async def all_see_all(clusters):
-    await asyncio.gather(*(cluster.wait_for(len(clusters), timeout=CAP) for cluster in clusters))
+    await asyncio.gather(*(cluster.wait_for(len(clusters), timeout=TIMEOUT_SECONDS) for cluster in clusters))
 
 
 async def until(condition):
-    """Wait until a condition holds, for at most `CAP` seconds."""
-    async with asyncio.timeout(CAP):
+    """Wait until a condition holds, for at most `TIMEOUT_SECONDS` seconds."""
+    async with asyncio.timeout(TIMEOUT_SECONDS):
         while not condition():  # noqa: ASYNC110 - conditions of many kinds
             await asyncio.sleep(0.01)

@@ -10,7 +10,7 @@ from wetware.cluster.net.addresses import Address
 from wetware.cluster.net.listener import Listener
 from wetware.cluster.net.tls import Tls
 
-CAP = 60.0
+WAIT_SECONDS = 60.0
 RING = KeyRing([ClusterKey(b"k" * 32)])
 OTHER_RING = KeyRing([ClusterKey(b"o" * 32)])
 
@@ -63,7 +63,7 @@ async def start_listener(number=1, *, ring=RING, ns="ww", **options):
 
 
 async def came_in(queue):
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         return await queue.get()
 
 
@@ -82,7 +82,7 @@ async def open_raw_connection(address):
 async def read_until_closed(reader):
     """Read until the connection is closed or reset."""
     content = b""
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         with contextlib.suppress(OSError):
             while piece := await reader.read(65536):
                 content += piece
@@ -91,6 +91,6 @@ async def read_until_closed(reader):
 
 async def until(condition):
     """Wait until a condition holds, with a timeout."""
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         while not condition():  # noqa: ASYNC110 - conditions of many kinds
             await asyncio.sleep(0.01)

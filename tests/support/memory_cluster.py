@@ -18,7 +18,7 @@ from wetware.schema.peering_capnp import Peering
 from wetware.schema.process_capnp import Process_Server
 from wetware.spawn.wire import PROTOCOL_REVISION
 
-CAP = 60
+WAIT_SECONDS = 60
 """Seconds after which a waiting test fails."""
 
 SLEEP = b"""(module
@@ -187,7 +187,7 @@ async def until(holds):
 
     Garbage collection is slow after many tests, so the loop gets as much time between collections.
     """
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         while not holds():
             began = time.perf_counter()
             gc.collect()

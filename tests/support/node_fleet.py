@@ -22,7 +22,7 @@ SRC = Path(wetware.__file__).parents[1]  # the package that is tested, compiled 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 HELLO, SPIN = EXAMPLES / "hello.wat", EXAMPLES / "spin.wat"
 START = "from wetware.cli.main import main; main()"
-CAP = 60.0
+WAIT_SECONDS = 60.0
 """Seconds after which a waiting test fails."""
 NOTE = re.compile(
     rb"(?m)^ww: (compiling .*; the result is cached|done in \d+ s"
@@ -49,13 +49,13 @@ def environment(folder, **changes):
 
 def finish(process):
     """Wait for a command, and return its exit code, stdout and stderr."""
-    out, errors = process.communicate(timeout=CAP)
+    out, errors = process.communicate(timeout=WAIT_SECONDS)
     return process.returncode, out.decode(), errors.decode()
 
 
 def until(holds):
     """Poll until a condition holds."""
-    end = time.monotonic() + CAP
+    end = time.monotonic() + WAIT_SECONDS
     while not (found := holds()):
         assert time.monotonic() < end
         time.sleep(0.05)
@@ -89,7 +89,7 @@ class JsonLinesProcess:
     def _read_errors(self):
         self.errors = self.process.stderr.read()
 
-    def event(self, name, cap=CAP, **facts):
+    def event(self, name, cap=WAIT_SECONDS, **facts):
         """Return the next unconsumed event with this name and these fields."""
         end = time.monotonic() + cap
         while True:
@@ -100,7 +100,7 @@ class JsonLinesProcess:
                     return found
             self._take(max(end - time.monotonic(), 0.001), f"{name} {facts}")
 
-    def ever(self, name, cap=CAP, **facts):
+    def ever(self, name, cap=WAIT_SECONDS, **facts):
         """Return an event with this name, even if it was consumed before."""
         self._seen = 0
         return self.event(name, cap, **facts)
@@ -118,8 +118,8 @@ class JsonLinesProcess:
             raise AssertionError(f"no {wanted}; it told {self.events}") from None
         if found is None:
             self._news.put(None)
-            self.process.wait(timeout=CAP)
-            self._threads[1].join(timeout=CAP)
+            self.process.wait(timeout=WAIT_SECONDS)
+            self._threads[1].join(timeout=WAIT_SECONDS)
             raise AssertionError(f"it ended without {wanted}: {self.events} {self.errors.decode()}")
         self.events.append(found)
 
@@ -129,19 +129,19 @@ class JsonLinesProcess:
     def stop(self, number=signal.SIGTERM):
         """Stop the program gracefully, and return its exit code."""
         self.process.send_signal(number)
-        return self.process.wait(timeout=CAP)
+        return self.process.wait(timeout=WAIT_SECONDS)
 
     def kill(self):
         """Kill the program with SIGKILL."""
         self.process.kill()
-        self.process.wait(timeout=CAP)
+        self.process.wait(timeout=WAIT_SECONDS)
 
     def close(self):
         if self.process.poll() is None:
             self.process.kill()  # SIGKILL also ends a process frozen by SIGSTOP
-        self.process.wait(timeout=CAP)
+        self.process.wait(timeout=WAIT_SECONDS)
         for thread in self._threads:
-            thread.join(timeout=CAP)
+            thread.join(timeout=WAIT_SECONDS)
         self.process.stdout.close()
         self.process.stderr.close()
 
@@ -179,10 +179,10 @@ class Fleet:
         """Start several nodes together, and wait until they see each other."""
         with ThreadPoolExecutor(4) as pool:
             nodes = list(pool.map(lambda _: self.start(*words), range(count)))
-        self.meet(nodes, cap=CAP + 4 * count)
+        self.meet(nodes, cap=WAIT_SECONDS + 4 * count)
         return nodes
 
-    def meet(self, nodes, cap=CAP):
+    def meet(self, nodes, cap=WAIT_SECONDS):
         """Wait until each node has logged that all others joined."""
         for node in nodes:
             for other in nodes:
@@ -196,7 +196,7 @@ class Fleet:
             env={**self.env, **changes},
             input=stdin,
             capture_output=True,
-            timeout=CAP,
+            timeout=WAIT_SECONDS,
             check=False,
         )
         done.stderr = NOTE.sub(b"", done.stderr)

@@ -12,7 +12,7 @@ from wetware.services.pubsub.capabilities import PubSub
 from wetware.services.pubsub.relay import Relays, RelayServer
 from wetware.services.pubsub.topic import join
 
-CAP = 60
+WAIT_SECONDS = 60
 
 
 def key_of(number):
@@ -115,7 +115,7 @@ class RecordingConsumer(Topic_Consumer_Server):
 
     async def has(self, count):
         """Wait for `count` messages."""
-        async with asyncio.timeout(CAP):
+        async with asyncio.timeout(WAIT_SECONDS):
             while len(self.got) < count:
                 self.some.clear()
                 await self.some.wait()
@@ -132,6 +132,6 @@ class LossCountingConsumer(RecordingConsumer):
 
 async def until(holds):
     """Poll until a condition holds."""
-    async with asyncio.timeout(CAP):
+    async with asyncio.timeout(WAIT_SECONDS):
         while not holds():  # noqa: ASYNC110 - conditions of many kinds
             await asyncio.sleep(0.001)

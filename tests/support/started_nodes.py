@@ -11,7 +11,7 @@ from wetware.cluster.keys.key_file import ephemeral_key
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 from wetware.cluster_client import connect
 
-CAP = 60
+WAIT_SECONDS = 60
 START = "from wetware.cli.main import main; main()"
 SOURCE = Path(__file__).parent.parent.parent / "src"
 
@@ -51,7 +51,7 @@ class StartedNode:
 
 
 @contextlib.asynccontextmanager
-async def started(path, *metas, words=(), cap=4 * CAP):
+async def started(path, *metas, words=(), cap=4 * WAIT_SECONDS):
     """Start a node for each `key=value`, wait until all see each other, and connect to the first.
 
     `words` are further arguments for each node. The whole block has a timeout of `cap` seconds.
@@ -64,7 +64,10 @@ async def started(path, *metas, words=(), cap=4 * CAP):
             nodes.append(node)
         client = await stack.enter_async_context(
             connect(
-                [nodes[0].address], runtime=RuntimeDirectory(path / "run"), key=ephemeral_key(), timeout=CAP
+                [nodes[0].address],
+                runtime=RuntimeDirectory(path / "run"),
+                key=ephemeral_key(),
+                timeout=WAIT_SECONDS,
             )
         )
         while len(await client.nodes()) < len(nodes):  # noqa: ASYNC110 - nobody tells a client

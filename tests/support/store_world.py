@@ -107,7 +107,7 @@ class Blobs:
     def __init__(self, host):
         self.host, self.store = host, self
 
-    async def opened(self):
+    async def ensure_open(self):
         return self
 
     async def fetch(self, cid, pin, *, private):
@@ -117,7 +117,7 @@ class Blobs:
             raise BrokenError("no node that can be reached has it")
         pin(cid)
 
-    def private_to(self, _cid):
+    def session_owner(self, _cid):
         return None
 
     def hold(self, cid, hold, limit):

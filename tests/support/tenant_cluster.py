@@ -5,7 +5,7 @@ import contextlib
 from pathlib import Path
 from types import SimpleNamespace
 
-from cluster_of_nodes import CAP, NO_FAILURE_DETECTION, Place, all_see_all
+from cluster_of_nodes import NO_FAILURE_DETECTION, TIMEOUT_SECONDS, NodeFactory, all_see_all
 
 from wetware import Node, RemoteNode, connect
 from wetware.cluster.core.policy import Policy
@@ -42,7 +42,7 @@ class TenantCluster:
             data = None if number else self.path / "data"
             node = Node(runners=1, data=data, blob_dir=self.path / f"blobs{number}")
             self.nodes.append(await self.stack.enter_async_context(node))
-        self.place = await self.stack.enter_async_context(Place(self.path))
+        self.place = await self.stack.enter_async_context(NodeFactory(self.path))
         for node, key in zip(self.nodes, self.node_keys, strict=True):
             self.clusters.append(
                 await self.place.start(node, key=key, policy=self.policy(), settings=NO_FAILURE_DETECTION)
@@ -52,7 +52,7 @@ class TenantCluster:
     async def login(self, name, number=0):
         key, address = self.keys[name], self.clusters[number].address
         client = await self.stack.enter_async_context(
-            connect([address], runtime=self.place.runtime, key=key, timeout=CAP, reconnect=False)
+            connect([address], runtime=self.place.runtime, key=key, timeout=TIMEOUT_SECONDS, reconnect=False)
         )
         node = RemoteNode(client.session)
         user = SimpleNamespace(name=name, id=str(key.peer), client=client, node=node, session=client.session)
@@ -63,12 +63,12 @@ class TenantCluster:
         return user
 
     async def blob_store(self, number=0):
-        return (await self.nodes[number].guests.blobs.opened()).store
+        return (await self.nodes[number].guests.blobs.ensure_open()).store
 
 
 @contextlib.asynccontextmanager
 async def tenant_cluster(path, count=1, **entries):
     cluster = TenantCluster(path, count, entries)
-    async with asyncio.timeout(2 * CAP), cluster.stack:
+    async with asyncio.timeout(2 * TIMEOUT_SECONDS), cluster.stack:
         await cluster.start()
         yield cluster

@@ -12,7 +12,7 @@ from wetware import Node
 from wetware.wasm.loading import compiler as compiler_module
 from wetware.wasm.loading import compiling
 from wetware.wasm.loading.compiler import MAX_INLINE_CODE_BYTES, MAX_INLINE_MODULE_BYTES
-from wetware.wasm.loading.compiling import Allowance, CompileLimitError
+from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits
 from wetware.wasm.loading.loader import NotRunnableError
 
 BOMB = loops_over_many_variables(64 * 1024)
@@ -52,7 +52,7 @@ async def none_but(before):
 
 async def test_compile_bomb_hits_the_deadline(node, monkeypatch):
     before = children()
-    monkeypatch.setattr(compiling, "OWN", Allowance(seconds=0.5))
+    monkeypatch.setattr(compiling, "TRUSTED_LIMITS", CompileLimits(seconds=0.5))
     with pytest.raises(CompileLimitError, match=r"longer than 0\.5 seconds"):
         await node.load(BOMB)
     assert children() <= before
@@ -80,7 +80,7 @@ async def test_compile_progress_is_reported(node):
 
 
 async def test_compile_bomb_hits_the_memory_limit(node, monkeypatch):
-    monkeypatch.setattr(compiling, "OWN", Allowance(memory_bytes=160 << 20))
+    monkeypatch.setattr(compiling, "TRUSTED_LIMITS", CompileLimits(memory_bytes=160 << 20))
     with pytest.raises(CompileLimitError, match="bytes of memory"):
         await node.load(BOMB)
 
@@ -129,7 +129,7 @@ async def test_closing_the_node_stops_compilation():
 async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
     """A compiling thread uses the engine, which must not be closed meanwhile."""
     done = []
-    compile_here = compiler_module.Compiler._compile_here
+    compile_here = compiler_module.Compiler._compile_in_process
 
     def slowly(*arguments):
         code = compile_here(*arguments)
@@ -138,7 +138,7 @@ async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
         return code
 
     loop = asyncio.get_running_loop()
-    monkeypatch.setattr(compiler_module.Compiler, "_compile_here", slowly)
+    monkeypatch.setattr(compiler_module.Compiler, "_compile_in_process", slowly)
     task = asyncio.create_task(node.load(nested_loops(10)))
     await asyncio.sleep(0.01)
     task.cancel()

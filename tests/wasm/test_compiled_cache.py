@@ -14,7 +14,12 @@ import wasmtime
 
 import wetware
 from wetware.base import private_directory as directory_file
-from wetware.base.private_directory import UnsafeDirectoryError, cache_root, private_directory, secret_in
+from wetware.base.private_directory import (
+    UnsafeDirectoryError,
+    cache_root,
+    directory_secret,
+    private_directory,
+)
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
 
@@ -265,7 +270,9 @@ def test_several_processes_share_the_cache(tmp_path):
 
 def test_concurrent_threads_create_a_single_cache_secret(tmp_path):
     directory, secrets = private_directory(tmp_path / "d"), []
-    threads = [threading.Thread(target=lambda: secrets.append(secret_in(directory))) for _ in range(16)]
+    threads = [
+        threading.Thread(target=lambda: secrets.append(directory_secret(directory))) for _ in range(16)
+    ]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -291,7 +298,7 @@ def test_secret_works_without_hard_link_support(tmp_path, monkeypatch):
 
     monkeypatch.setattr(Path, "hardlink_to", unsupported)
     directory = private_directory(tmp_path / "d")
-    assert secret_in(directory) == secret_in(directory)
+    assert directory_secret(directory) == directory_secret(directory)
 
 
 @pytest.mark.parametrize("mode", [0o777, 0o770, 0o722, 0o1777])

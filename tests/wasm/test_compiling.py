@@ -17,7 +17,7 @@ from wetware.errors import BrokenError, ClosedError, LimitError, LocalError
 from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.loading import compiling
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
-from wetware.wasm.loading.compiling import Allowance, CompileLimitError, CompileProcesses
+from wetware.wasm.loading.compiling import CompileLimitError, CompileLimits, CompileProcesses
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ def output(tmp_path):
 async def run(output, compiler, bytecode=b"bytecode", processes=None, **limits):
     own = processes or CompileProcesses()
     try:
-        await own.compile(bytecode, output, Allowance(**limits), compiler=f"stub_compilers:{compiler}")
+        await own.compile(bytecode, output, CompileLimits(**limits), compiler=f"stub_compilers:{compiler}")
     finally:
         if processes is None:
             await own.close()
@@ -219,7 +219,7 @@ async def test_child_killed_while_idle_is_replaced(output, processes):
     first = await whose(output, processes)
     os.kill(first, signal.SIGKILL)
     await until(lambda: gone(first))
-    await until(lambda: not processes._idle.lives)
+    await until(lambda: not processes._idle.is_alive)
     assert await whose(output, processes) != first
 
 

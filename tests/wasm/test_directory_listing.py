@@ -70,9 +70,9 @@ def test_malformed_entry_ends_the_listing(damage):
     assert cookies(raw(3) + damage) == [1, 2, 3]
 
 
-@pytest.mark.parametrize("window", [4096, listing.WINDOW])
+@pytest.mark.parametrize("window", [4096, listing.MAX_LISTING_BYTES])
 def test_component_lists_every_file(tmp_path, monkeypatch, window):
-    monkeypatch.setattr("wetware.wasm.wasi2.file_store.WINDOW", window)
+    monkeypatch.setattr("wetware.wasm.wasi2.file_store.MAX_LISTING_BYTES", window)
     names = {f"file-{number}" for number in range(500)}
     for name in names:
         (tmp_path / name).touch()
@@ -84,7 +84,7 @@ def test_component_lists_every_file(tmp_path, monkeypatch, window):
     seen = set()
     while (entry := found.next()) is not None:
         seen.add(entry[1])
-        if window == listing.WINDOW:  # deleting entries while reading skips none
+        if window == listing.MAX_LISTING_BYTES:  # deleting entries while reading skips none
             files.change("path_unlink_file", files.roots[0], entry[1])
     assert seen == names
     files.release()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Saved, Space, folder_of
+from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_SPACE, SavedFile, Space, folder_of
 from wetware.wasm.wasi2.file_tree import FileTree
 from wetware.wasm.wasi2.file_types import FileError
 
@@ -154,7 +154,7 @@ def test_devices_and_mounts_are_accessible_but_unlisted(tree):
 
 
 def test_bundled_files_are_read_only(memory):
-    tree = FileTree(OWN, memory.hold)
+    tree = FileTree(PROGRAM_SPACE, memory.hold)
     tree.mount("here/app", folder_of([("main.py", "é".encode()), ("sub/data", b"x")]))
     assert (names(tree), names(tree, "here/app")) == (["here"], ["main.py", "sub"])
     assert (read(tree, "here/app/main.py"), tree.stat_at(3, 0, "here/app/main.py").size) == (b"\xe9", 1)
@@ -204,11 +204,13 @@ def test_exclusive_creation_does_not_follow_a_dangling_link(tree):
 
 
 def test_restore_links_files_with_one_inode_only_if_their_content_is_equal(tree):
-    tree.restore([Saved("a", 9, 0, b"same"), Saved("b", 9, 0, b"same"), Saved("c", 9, 0, b"differs")])
+    tree.restore(
+        [SavedFile("a", 9, 0, b"same"), SavedFile("b", 9, 0, b"same"), SavedFile("c", 9, 0, b"differs")]
+    )
     write(tree, "a", b"new")
     assert [read(tree, name) for name in "abc"] == [b"new", b"new", b"differs"]
 
 
 def test_forged_snapshot_cannot_change_the_devices_of_other_processes(tree):
-    tree.restore([Saved("dev/null", 9, 0, None, 0o400)])
+    tree.restore([SavedFile("dev/null", 9, 0, None, 0o400)])
     assert DEVICES.content["null"].mode == 0o666

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from wetware.wasm.isolation.guest_watch import Signals
+from wetware.wasm.isolation.guest_watch import SignalInterrupter
 
 
 class Guest:
@@ -41,49 +41,49 @@ def watch(roused):
 
 def test_computing_guest_is_signalled_while_events_are_pending(pipe, watch):
     guest = Guest()
-    signals = Signals(guest, watch, pipe[0])
+    signals = SignalInterrupter(guest, watch, pipe[0])
     signals.begin()
-    signals.show()
+    signals.poll_output()
     assert guest.signals == 0
     os.write(pipe[1], b"a message of the node")
-    signals.show()
-    signals.show()
+    signals.poll_output()
+    signals.poll_output()
     assert guest.signals == 2
     signals.end()
-    signals.show()
+    signals.poll_output()
     assert guest.signals == 2
 
 
 def test_a_guest_is_signalled_until_it_has_read_its_stdin(pipe, watch):
     guest = Guest()
-    signals = Signals(guest, watch, pipe[0])
+    signals = SignalInterrupter(guest, watch, pipe[0])
     guest.unread = 7
     signals.begin()
-    signals.show()
+    signals.poll_output()
     signals.end()
     assert guest.signals == 1
     guest.unread = None
     signals.begin()
-    signals.show()
+    signals.poll_output()
     assert guest.signals == 1
 
 
 def test_watch_sleeps_only_while_the_guest_is_idle(pipe, watch, roused):
-    signals = Signals(Guest(), watch, pipe[0])
+    signals = SignalInterrupter(Guest(), watch, pipe[0])
     signals.begin()
     roused.clear()
-    assert signals.show(last=True)
+    assert signals.poll_output(last=True)
     assert roused == [signals]
     signals.end()
-    assert not signals.show(last=True)
+    assert not signals.poll_output(last=True)
     assert roused == [signals]
 
 
 def test_a_guest_that_cannot_be_interrupted_gets_no_signal(pipe, watch):
     guest = Guest()
     guest.interrupt = None
-    guest.gathered = SimpleNamespace(show=lambda **_last: False)
-    signals = Signals(guest, watch, pipe[0])
+    guest.gathered = SimpleNamespace(poll_output=lambda **_last: False)
+    signals = SignalInterrupter(guest, watch, pipe[0])
     os.write(pipe[1], b"a message of the node")
     signals.begin()
-    assert signals.show()
+    assert signals.poll_output()

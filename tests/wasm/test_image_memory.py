@@ -5,9 +5,9 @@ import random
 
 import pytest
 
-from wetware.wasm import written_pages
+from wetware.wasm import dirty_pages
+from wetware.wasm.dirty_pages import PAGE, DirtyPageScanner
 from wetware.wasm.image_memory import MemoryCopy, MemoryImage, _Memory
-from wetware.wasm.written_pages import PAGE, WrittenPages
 
 PAGES = 64
 ROOM = 4 * PAGES * PAGE
@@ -15,7 +15,7 @@ ROOM = 4 * PAGES * PAGE
 
 @pytest.fixture
 def pages():
-    pages = WrittenPages()
+    pages = DirtyPageScanner()
     if pages.find(0, PAGE) is None:
         pytest.skip("this system does not tell which pages were written to")
     return pages
@@ -48,7 +48,7 @@ def write(memory, rng, count):
 @pytest.mark.parametrize("seed", range(4))
 def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, resident, seed):
     """This holds for any amount written, even if only part of the memory stays resident."""
-    monkeypatch.setattr(written_pages, "MAX_RESIDENT_BYTES", resident)
+    monkeypatch.setattr(dirty_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(seed)
     memory = _Memory(image, ROOM)
     assert held(memory) == content
@@ -66,12 +66,12 @@ def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, r
 @pytest.mark.parametrize("resident", [ROOM, 2 * PAGE])
 def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident):
     """This holds for new and reused mappings, and the first image is unchanged."""
-    monkeypatch.setattr(written_pages, "MAX_RESIDENT_BYTES", resident)
+    monkeypatch.setattr(dirty_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(2)
     first = _Memory(image, ROOM)
     write(first, rng, 10)
     wanted = held(first)
-    other = image.after(image.size, first.written(pages))
+    other = image.derive(image.size, first.dirty_pages(pages))
     write(first, rng, 10)
     memory = _Memory(other, ROOM)
     for _ in range(3):

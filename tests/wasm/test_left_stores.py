@@ -18,13 +18,13 @@ def test_store_deletion_is_deferred_and_bounded(deleted):
     engine = Engine()
     other = engine.with_memories(ImageMemories())
     for number in range(MAX_DEFERRED_STORES):
-        other.leave(number, None)
+        other.defer_store_deletion(number, None)
     assert deleted == []
-    engine.tidy()
+    engine.reclaim()
     assert deleted == [*range(MAX_DEFERRED_STORES)]
     for number in range(MAX_DEFERRED_STORES + 1):
-        other.leave(number, None)
+        other.defer_store_deletion(number, None)
     assert len(deleted) == 2 * MAX_DEFERRED_STORES + 1
-    other.leave(-1, None)
+    other.defer_store_deletion(-1, None)
     engine.close()
     assert deleted[-1] == -1

@@ -13,10 +13,10 @@ from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout, is_needed
 from wetware.wasm.linking.linked_component import analyse
-from wetware.wasm.linking.setup import places_module
+from wetware.wasm.linking.setup import addresses_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.stack_checks import add_stack_checks
-from wetware.wasm.linking.starting import BEGIN, begin_without_clearing
+from wetware.wasm.linking.start_function import START_EXPORT, export_start_without_zeroing
 from wetware.wasm.linking.units import units_of
 
 BASES = '(import "env" "__memory_base" (global i32)) (import "env" "__table_base" (global i32))'
@@ -69,15 +69,15 @@ def test_start_function_no_longer_clears_memory():
       (global.set $own (i32.add (global.get 0) (i32.const 8)))
       (memory.fill (global.get 0) (i32.const 0) (i32.const 16)) (i64.store (global.get 0) (i64.const 0)))"""
     found = library(text)
-    begin_without_clearing(found)
-    assert found.exports == {BEGIN: (0, 0)}
+    export_start_without_zeroing(found)
+    assert found.exports == {START_EXPORT: (0, 0)}
     assert found.start is None
     assert not re.search(rb"\xfc\x0b|\x37", bytes(found.bodies[0]))
     compiles(found)
     with pytest.raises(
         UnlinkableError, match=r"/fast\.so cannot be linked: its start function writes non-zero data"
     ):
-        begin_without_clearing(library(text.replace("(i64.const 0)", "(i64.const 1)")))
+        export_start_without_zeroing(library(text.replace("(i64.const 0)", "(i64.const 1)")))
 
 
 @pytest.mark.parametrize("lowered", ["(i32.sub {} (local.get 0))", "(i32.add {} (i32.const -4000))"])
@@ -121,7 +121,7 @@ def test_libraries_share_named_tags_but_not_private_ones():
     layout = Layout(empty_interpreter(), [defining, importing])
     assert defining.imports[0][:2] == importing.imports[0][:2]
     assert defining.imports[1][:2] != importing.imports[1][:2]
-    places = SharedLibrary.read("places", places_module(layout, 0))
+    places = SharedLibrary.read("places", addresses_module(layout, 0))
     assert places.exports.keys() >= {each.name for each in (*defining.imports, *importing.imports)}
     compiles(defining)
     conflicting = [library('(tag (export "error"))'), library('(import "env" "error" (tag (param i32)))')]
@@ -172,8 +172,8 @@ def test_corrupted_library_raises_a_library_error():
                 found = SharedLibrary.read("/fast.so", damaged)
                 convert_legacy_exceptions(found)
                 adapt_functions(found)
-                begin_without_clearing(found)
-                places_module(Layout(empty_interpreter(), [found]), 0)
+                export_start_without_zeroing(found)
+                addresses_module(Layout(empty_interpreter(), [found]), 0)
                 found.encoded()
                 continue
             refused += 1

@@ -14,7 +14,7 @@ from wetware import Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
 from wetware.wasm import capi
 from wetware.wasm.engine import Engine, wat_to_wasm
-from wetware.wasm.hostcall import CURRENT
+from wetware.wasm.hostcall import CURRENT_FIBERS
 from wetware.wasm.image_memory import ImageMemories, MemoryImage
 from wetware.wasm.memories import HEADROOM_BYTES, MAX_POOLED_MEMORIES, PAGE, Memories, Memory
 
@@ -56,10 +56,10 @@ def inside():
 def test_pooled_memories_are_limited_in_number():
     memories = Memories()
     first = memories.make(None, WASM_PAGE, 0, 0)
-    memories.give_back(first)
+    memories.release(first)
     assert memories.make(None, WASM_PAGE, 0, 0) is first
     for memory in [memories.make(None, 2 * WASM_PAGE, 0, 0) for _ in range(MAX_POOLED_MEMORIES + 5)]:
-        memories.give_back(memory)
+        memories.release(memory)
     assert sum(map(len, memories._pool.values())) == MAX_POOLED_MEMORIES
 
 
@@ -100,9 +100,9 @@ def test_out_of_bounds_read_traps_with_a_memory_image(tmp_path, monkeypatch):
     image, budget = MemoryImage(tmp_path / "image"), SimpleNamespace(memory_bytes=40 * WASM_PAGE)
     program = SimpleNamespace(image_of=lambda _fiber: image, budget=lambda _memory: budget)
     fiber = SimpleNamespace(
-        program=program, limits=Limits(), for_host=False, threads=None, take_memory=lambda _size: True
+        program=program, limits=Limits(), for_host=False, threads=None, charge_memory=lambda _size: True
     )
-    monkeypatch.setitem(CURRENT, get_ident(), fiber)
+    monkeypatch.setitem(CURRENT_FIBERS, get_ident(), fiber)
     engine = Engine(memories=ImageMemories())
     module = engine.compile(
         wat_to_wasm(
@@ -190,7 +190,7 @@ def test_reused_memory_is_reset(pages, reserved):
         ctypes.memset(memory.address, 7, 1)
         memory.grow(size + grown * WASM_PAGE)
         ctypes.memset(memory.address + memory.size - PAGE, 7, PAGE)
-        memories.give_back(memory)
+        memories.release(memory)
         again = memories.make(None, size, reserved, 0)
         assert again.size == size
         assert ctypes.string_at(again.address, size) == bytes(size)
@@ -198,7 +198,7 @@ def test_reused_memory_is_reset(pages, reserved):
             assert mapped(again.address, again.address + reserved) == [(0, "rw-"), (size, "---")]
         again.grow(size + WASM_PAGE)
         assert ctypes.string_at(again.address + size, WASM_PAGE) == bytes(WASM_PAGE)
-        memories.give_back(again)
+        memories.release(again)
 
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])

@@ -12,7 +12,7 @@ from guests import build
 from wetware.errors import WetwareError
 from wetware.wasm.loading.instructions import GrowthFinder, UnknownInstructionError
 from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.runnable import GIVEN, check_runnable, what_it_needs
+from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 
 EMPTY = b"\0asm\1\0\0\0"
 
@@ -36,8 +36,8 @@ def read(binary):
     if message:
         assert len(message) < 500
         return False
-    check_runnable(info, GIVEN)
-    what_it_needs(info)
+    check_runnable(info, PROVIDED_IMPORTS)
+    module_requirements(info)
     return True
 
 

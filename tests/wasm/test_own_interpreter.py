@@ -2,7 +2,7 @@
 
 import os
 
-from wetware.wasm.python.own_interpreter import libraries_in, prune
+from wetware.wasm.python.linked_interpreter import libraries_in, prune
 
 WASM = b"\0asm and more"
 

@@ -5,9 +5,9 @@ import pytest
 from wetware import Dir, Limits, Node
 from wetware.process.reasons import Exited, Limit, Trapped
 from wetware.wasm.engine import InvalidModuleError, wat_to_wasm
-from wetware.wasm.loading.gathering import WRITTEN
 from wetware.wasm.loading.loader import NotRunnableError
 from wetware.wasm.loading.module import read_module
+from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
 from wetware.wasm.loading.preparation import START, defers_start, prepare
 
 WASI = '(import "wasi_snapshot_preview1" '
@@ -111,7 +111,11 @@ def test_only_modules_that_need_it_are_rewritten():
     before = read(SPEAKS)
     assert defers_start(before)
     assert changed.start is None
-    assert [export.name for export in changed.exports] == [*(e.name for e in before.exports), START, WRITTEN]
+    assert [export.name for export in changed.exports] == [
+        *(e.name for e in before.exports),
+        START,
+        BUFFER_MEMORY_EXPORT,
+    ]
     named = SPEAKS.replace('(export "memory")', f'(export "memory") (export "{START}")')
     assert not defers_start(read(named))
 

@@ -13,7 +13,7 @@ from wetware.errors import BrokenError, LimitError
 from wetware.wasm.python import fetch as fetching
 from wetware.wasm.python.build import build
 from wetware.wasm.python.bundle import MAX_BYTES, BundleError, bundle, collect, pack, unbundle
-from wetware.wasm.python.declared import declared
+from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.wheels import NativeCodeError, merge, read_wheel
 
 pytestmark = pytest.mark.slow
@@ -195,7 +195,7 @@ def test_program_must_not_shadow_a_package(tmp_path):
     ],
 )
 def test_folder_requirements_are_found(app, files, source, requirements):
-    found = declared(app(files))
+    found = read_dependencies(app(files))
     assert (found.source and found.source.name, found.requirements) == (source, requirements)
 
 
@@ -217,7 +217,7 @@ def test_folder_requirements_are_found(app, files, source, requirements):
 def test_requirements_that_need_a_build_are_refused(app, line):
     folder = app({"requirements.txt": f"tiny\n{line}  # why\n", "more.txt": "tiny\n./x\n-r requirements.txt"})
     with pytest.raises(BundleError, match="which is not a wheel, and making one runs its code"):
-        declared(folder)
+        read_dependencies(folder)
 
 
 @pytest.mark.parametrize(
@@ -231,21 +231,21 @@ def test_requirements_that_need_a_build_are_refused(app, line):
     ],
 )
 def test_package_names_and_wheels_are_accepted(app, line):
-    assert declared(app({"requirements.txt": line})).source is not None
+    assert read_dependencies(app({"requirements.txt": line})).source is not None
 
 
 def test_inline_script_metadata_is_read(tmp_path):
     path = tmp_path / "app.py"
     path.write_text('# /// script\n# dependencies = [\n#   "tiny",\n# ]\n# ///\nimport tiny\n')
-    assert declared(path).requirements == ("tiny",)
+    assert read_dependencies(path).requirements == ("tiny",)
     path.write_text("import tiny\n")
-    assert declared(path).source is None
+    assert read_dependencies(path).source is None
 
 
 @pytest.mark.parametrize("text", ["[project", "[project]\ndependencies = 3", 'project = "x"'])
 def test_invalid_pyproject_is_reported(app, text):
     with pytest.raises(BundleError, match=r"pyproject\.toml cannot be read"):
-        declared(app({"pyproject.toml": text}))
+        read_dependencies(app({"pyproject.toml": text}))
 
 
 # --- building ---

@@ -3,7 +3,7 @@
 import pytest
 
 from wetware.wasm.python.bundle import BundleError
-from wetware.wasm.python.declared import declared
+from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.poetry import requirements_of
 
 
@@ -11,7 +11,7 @@ from wetware.wasm.python.poetry import requirements_of
 def project(tmp_path):
     def project(text, name="pyproject.toml"):
         (tmp_path / name).write_text(text)
-        return declared(tmp_path)
+        return read_dependencies(tmp_path)
 
     return project
 
@@ -77,7 +77,7 @@ def test_ignored_groups_and_extras_are_reported(project):
 def test_dynamic_and_pipfile_dependencies_are_reported(project):
     found = project('[project]\nname = "p"\ndynamic = ["dependencies"]\n')
     assert "dynamic" in found.ignored[0]
-    assert declared(found.folder).ignored == found.ignored
+    assert read_dependencies(found.folder).ignored == found.ignored
     assert "Pipfile is not read" in project("", "Pipfile").ignored[-1]
 
 
@@ -97,10 +97,10 @@ def test_nearly_valid_script_metadata_is_read_or_reported(tmp_path):
         "# /// script \n# dependencies = ['six']\n# /// ",
     ):
         script.write_text(f"#!/usr/bin/env python\n{head}\nimport six\n")
-        assert declared(script).requirements == ("six",)
+        assert read_dependencies(script).requirements == ("six",)
     script.write_text("# /// script\n# dependencies = ['six']\nimport six\n")
     with pytest.raises(BundleError, match="is not closed"):
-        declared(script)
+        read_dependencies(script)
 
 
 @pytest.mark.parametrize(

@@ -7,20 +7,20 @@ from guests import build
 from wetware.errors import LocalError
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.loading.runnable import (
-    GIVEN,
+    PROVIDED_IMPORTS,
     ImportTypeError,
     MissingMemoryError,
     MissingStartError,
     NotACommandError,
     UnknownImportError,
     check_runnable,
-    what_it_needs,
+    module_requirements,
 )
 from wetware.wasm.wasi.abi import MODULE
 
 
 def problems(text):
-    return check_runnable(read_module(wasmtime.wat2wasm(text)), GIVEN)
+    return check_runnable(read_module(wasmtime.wat2wasm(text)), PROVIDED_IMPORTS)
 
 
 @pytest.mark.parametrize("name", build.names("wat"))
@@ -39,14 +39,14 @@ def test_runnability_check_agrees_with_wasmtime(wat_program, name):
         links = not start.type.params
     except (wasmtime.WasmtimeError, AssertionError, StopIteration):
         links = False
-    assert (check_runnable(read_module(binary), GIVEN) == []) == links
+    assert (check_runnable(read_module(binary), PROVIDED_IMPORTS) == []) == links
 
 
 @pytest.mark.parametrize("name", build.names("c"))
 def test_c_programs_are_runnable(c_program, name):
     info = read_module(c_program(name).read_bytes())
-    assert check_runnable(info, GIVEN) == []
-    needs = what_it_needs(info)
+    assert check_runnable(info, PROVIDED_IMPORTS) == []
+    needs = module_requirements(info)
     assert "proc_exit" in needs.wasi
     assert needs.others == ()
     assert needs.has_start
@@ -57,7 +57,7 @@ def test_c_programs_are_runnable(c_program, name):
 def test_wasi_signatures_match_the_engine():
     imports = "".join(
         f'(import "{MODULE}" "{name}" (func (param {" ".join(ty.params)}) (result {" ".join(ty.results)})))'
-        for (_, name), ty in GIVEN.items()
+        for (_, name), ty in PROVIDED_IMPORTS.items()
     )
     text = f'(module {imports} (memory (export "memory") 1) (func (export "_start")))'
     engine = wasmtime.Engine()
@@ -66,7 +66,7 @@ def test_wasi_signatures_match_the_engine():
     store.set_wasi(wasmtime.WasiConfig())
     linker.instantiate(store, wasmtime.Module(engine, wasmtime.wat2wasm(text)))
     assert problems(text) == []
-    assert len(GIVEN) == 46
+    assert len(PROVIDED_IMPORTS) == 46
 
 
 CASES = {
@@ -128,7 +128,7 @@ def test_requirements_are_sorted_and_complete():
             (import "z" "f" (func)) (import "a" "m" (memory 3)) (memory 2))"""
         )
     )
-    needs = what_it_needs(info)
+    needs = module_requirements(info)
     assert needs.wasi == ("args_get", "random_get")
     assert needs.others == ("a.m", "z.f")
     assert not needs.has_start

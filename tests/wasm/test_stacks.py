@@ -30,7 +30,7 @@ def test_stacks_are_reused_and_the_pool_is_bounded():
     for top in (first, *others):
         made._end(top)
     assert len(made._pool) == MAX_POOLED_STACKS
-    made.rest()
+    made.free_pooled()
     assert not made._pool
 
 

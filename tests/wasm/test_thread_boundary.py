@@ -20,9 +20,9 @@ from wetware.wasm.image_memory import ImageMemories, MemoryImage
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.bytecode import BytecodeCache
 from wetware.wasm.loading.cid import Cid
-from wetware.wasm.memory_maps import MAPS
+from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET
+from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
 from wetware.wasm.python.interpreter_files import Parts
-from wetware.wasm.python.landmarks import Landmarks
 from wetware.wasm.python.program import PythonProgram
 from wetware.wasm.python.runner import Runner
 from wetware.wasm.streams.inputs import CLOSED
@@ -74,7 +74,7 @@ def component(main, thread="", declarations="", imports=None):
 
 
 class Program(PythonProgram):
-    def following(self, fiber, _phase, instance, _trap, error):
+    def start_next_phase(self, fiber, _phase, instance, _trap, error):
         fiber.keep = call = Call([], returns=False)
         return call.begin(fiber.context, instance, [b"go-on"], error)
 
@@ -93,7 +93,7 @@ def linkage(request):
 def start(linkage, tmp_path):
     """Run an interpreter until it ends or blocks, and return its fiber."""
     (tmp_path / "image").write_bytes(bytes(PAGES * PAGE))
-    memories, maps, fibers = linkage.engine.memories, MAPS.used, []
+    memories, maps, fibers = linkage.engine.memories, MEMORY_MAP_BUDGET.used, []
     scheduler = SimpleNamespace(
         clock=SimpleNamespace(wake_at=lambda *_: None),
         loop_thread=SimpleNamespace(run_callbacks=lambda _: False),
@@ -102,7 +102,9 @@ def start(linkage, tmp_path):
     def run(*code, memory=64 << 20, **more):
         source = component(*code, **more)
         info, cid = read_component(source), Cid.of(source)
-        parts = Parts(cid, info.memories, info.tables, MemoryImage(tmp_path / "image"), Landmarks(0, 0, 0))
+        parts = Parts(
+            cid, info.memories, info.tables, MemoryImage(tmp_path / "image"), InterpreterAddresses(0, 0, 0)
+        )
         runner = Runner(cid, linkage, linkage.engine.compile_component(source), {}, parts)
         program = Program(BytecodeCache(), runner, cid, 0, {})
         fiber = Fiber(scheduler, program, Limits(memory=memory), CLOSED, NULL, NULL, None, None)
@@ -114,7 +116,7 @@ def start(linkage, tmp_path):
     yield run
     for fiber in fibers:
         fiber.close(Exited(0))
-    assert (memories._live_memories, MAPS.used) == ({}, maps), "a thread outlived its process"
+    assert (memories._live_memories, MEMORY_MAP_BUDGET.used) == ({}, maps), "a thread outlived its process"
 
 
 def require(condition):
@@ -198,7 +200,9 @@ def test_number_of_threads_is_limited(start, monkeypatch):
 
 
 def test_threads_leave_memory_maps_for_processes(start, monkeypatch):
-    monkeypatch.setattr(MAPS, "allowed", int((MAPS.used + 22) / threads.MAX_SHARE_OF_MAPS))
+    monkeypatch.setattr(
+        MEMORY_MAP_BUDGET, "allowed", int((MEMORY_MAP_BUDGET.used + 22) / threads.MAX_SHARE_OF_MAPS)
+    )
     assert start(f"(loop $again (br_if $again {SPAWN})) {WAIT}", FOREVER).threads.count == 4
 
 

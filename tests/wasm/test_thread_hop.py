@@ -11,8 +11,8 @@ from wetware.wasm.thread_hop import (
     MIN_HOP_NS,
     SAMPLES,
     Thresholds,
-    hop_of,
     measured_hops,
+    median_hop,
 )
 
 
@@ -30,13 +30,13 @@ def test_thresholds_stay_ordered_and_below_the_preemption_interval():
 
 @pytest.mark.parametrize("bad", [[0], [10**10], [10**10] * 3, [0, *[10**10] * 3]])
 def test_outlier_samples_are_ignored(bad):
-    assert hop_of([20_000] * 3 + bad + [20_000] * 2) == 20_000
+    assert median_hop([20_000] * 3 + bad + [20_000] * 2) == 20_000
 
 
 def test_thread_switch_estimate_is_clamped():
-    assert hop_of([10**9] * SAMPLES) == MAX_HOP_NS
-    assert hop_of([1] * SAMPLES) == MIN_HOP_NS
-    assert hop_of([50_000]) == 50_000
+    assert median_hop([10**9] * SAMPLES) == MAX_HOP_NS
+    assert median_hop([1] * SAMPLES) == MIN_HOP_NS
+    assert median_hop([50_000]) == 50_000
 
 
 def test_thread_switch_cost_is_half_a_round_trip():

@@ -5,7 +5,7 @@ import contextlib
 
 import pytest
 from guests_fixtures import PYTHON_GUESTS
-from memory_cluster import CAP
+from memory_cluster import WAIT_SECONDS
 
 import wetware
 from wetware import Cluster, Node
@@ -53,7 +53,7 @@ async def napping():
 @pytest.fixture
 async def node(tmp_path):
     where = {"ns": "functions", "runtime": RuntimeDirectory(tmp_path / "run")}
-    async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
+    async with asyncio.timeout(WAIT_SECONDS), Node(data=tmp_path / "data") as node, Cluster(node, **where):
         yield node
 
 
@@ -190,7 +190,7 @@ async def test_result_has_the_output_of_all_turns_and_saved_states_are_deleted(n
     assert [(each.number, each.error) for each in result.attempts] == [(1, ""), (2, ""), (3, "")]
     assert all(each.node and each.ended for each in result.attempts)
     assert [done.attempts async for done in functions.results()] == [result.attempts]
-    store = (await node.sessions._blobs.opened()).store
+    store = (await node.sessions._blobs.ensure_open()).store
     while any(store.pin_name(cid) for cid in store.cids() if cid.hex in store.sessions()):  # noqa: ASYNC110
         await asyncio.sleep(0.02)
 

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from memory_cluster import CAP, EXIT_7, SLEEP
+from memory_cluster import EXIT_7, SLEEP, WAIT_SECONDS
 
 from wetware import Cluster, Node
 from wetware.cluster.keys.identity import PeerId
@@ -20,7 +20,7 @@ async def node(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.work.node.replica_runner.SPREAD_DELAY_SECONDS", 0.01)
     monkeypatch.setattr("wetware.work.core.replicas.FIRST_RESTART_DELAY_SECONDS", 0.01)
     where = {"ns": "services", "runtime": RuntimeDirectory(tmp_path / "run")}
-    async with asyncio.timeout(CAP), Node(data=tmp_path / "data") as node, Cluster(node, **where):
+    async with asyncio.timeout(WAIT_SECONDS), Node(data=tmp_path / "data") as node, Cluster(node, **where):
         yield node
 
 

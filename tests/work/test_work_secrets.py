@@ -73,7 +73,7 @@ async def test_rotation_deletes_the_blob_that_old_log_entries_could_decrypt(tmp_
         for name in ("lost", "mail"):
             await node.secrets.set(name, VALUE)
         lost, old = [Envelope.read(item.value) async for item in secrets.records(ME).items()]
-        store = (await node.guests.blobs.opened()).store
+        store = (await node.guests.blobs.ensure_open()).store
         store.remove(BlobCid.parse(lost.blob))  # this must not stop the rotation of the other secret
         assert await secrets.count_sealed_with({OLD.id}) == 2
         cluster.use_ring(KeyRing([NEW, OLD]))

@@ -17,7 +17,7 @@ from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
 from wetware.kv.core.transaction import MAX_KEYS
-from wetware.sandbox.snapshots.kept_sessions import KeptSessions
+from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.schema.accounts_capnp import Accounts_Server
 from wetware.work.core.records import WORK_PREFIX
 from wetware.work.node import secret_store
@@ -120,7 +120,7 @@ class AccountsServer(Accounts_Server):
         usage: defaultdict[str, Counter[str]] = defaultdict(Counter)
         for account, count in self._guests.process_counts().items():
             usage[str(account)]["processes"] = count
-        blobs = (await self._guests.blobs.opened()).store
+        blobs = (await self._guests.blobs.ensure_open()).store
         for name, size in (await asyncio.to_thread(blobs.usage)).items():
             usage[name]["blobs"] = size
         if not self._store.exists:  # reading would create a store
@@ -149,7 +149,7 @@ class AccountsServer(Accounts_Server):
         guests.end_processes(account, "the account was purged")
         guests.remote_nodes.revoke(account, "the account that passed this capability on was purged")
         guests.cap_store.forget(account)
-        await asyncio.to_thread(_remove_blobs, (await guests.blobs.opened()).store, str(account))
+        await asyncio.to_thread(_remove_blobs, (await guests.blobs.ensure_open()).store, str(account))
 
     async def secrets_needing(self, *, keys: Sequence[Any], context: Any) -> Any:
         self._require_operator()
@@ -169,7 +169,7 @@ def _remove_blobs(store: BlobStore, account: str) -> None:
         # A shared key survives the purge, and so must the blobs that it names.
         return hold.owner == account and (hold.private or hold.kind != "named")
 
-    sessions = KeptSessions(store, account)
+    sessions = SessionIndex(store, account)
     for session in sessions.all():
         with contextlib.suppress(LocalError):  # it has expired meanwhile
             sessions.remove(session.name)

@@ -11,7 +11,7 @@ import inspect
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self, Unpack
 
-from wetware.blocking import do
+from wetware.blocking import run_on_node
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -21,16 +21,16 @@ if TYPE_CHECKING:
     from wetware.sandbox.result import Result
     from wetware.sandbox.run import RunSpec
 
-__all__ = ["Session", "failure", "format_result", "shortened", "told"]
+__all__ = ["Session", "describe_failure", "format_result", "told", "truncate_middle"]
 
 MAX_PROMPT_CHARACTERS: Final = 50_000
-_CALL: Final = "_call_tool"
+_CALL_TOOL_NAME: Final = "_call_tool"
 _DEFINE_TOOLS_SOURCE: Final = f"""
 def _tool(name):
     import asyncio
 
     def call(*args, **named):
-        return asyncio.run({_CALL}(name, list(args), named))
+        return asyncio.run({_CALL_TOOL_NAME}(name, list(args), named))
 
     call.__name__ = name
     return call
@@ -55,11 +55,11 @@ class Session:
     ) -> None:
         self._tools: dict[str, Callable[..., Any]] = {}
         self._setup: dict[str, dict[str, Any]] = {}
-        capabilities = {**(spec.pop("capabilities", None) or {}), _CALL: self._call}
+        capabilities = {**(spec.pop("capabilities", None) or {}), _CALL_TOOL_NAME: self._call}
         self._options: dict[str, Any] = {**spec, "idle": idle, "keep": keep, "capabilities": capabilities}
         self._lock = asyncio.Lock()
         self._closed = False
-        self._python = do(self._start)
+        self._python = run_on_node(self._start)
 
     async def _start(self, node: Node) -> Interpreter:
         return await node.interpreter(**self._options).__aenter__()
@@ -95,7 +95,7 @@ class Session:
 
         If the interpreter ended before or during this snippet, it is restarted, and `stderr` says so.
         """
-        return do(lambda node: self._run(node, source, given))
+        return run_on_node(lambda node: self._run(node, source, given))
 
     async def _run(self, node: Node, source: str, given: dict[str, Any]) -> Result:
         async with self._lock:  # otherwise parallel calls would each start an interpreter
@@ -111,7 +111,7 @@ class Session:
     def close(self) -> None:
         """End the session."""
         self._closed = True
-        do(lambda _node: self._python.close())
+        run_on_node(lambda _node: self._python.close())
 
     def __enter__(self) -> Self:
         return self
@@ -129,7 +129,7 @@ def _call_blocking(tool: Callable[..., Any], args: list[Any], named: dict[str, A
     return asyncio.run(result) if inspect.iscoroutine(result) else result
 
 
-def shortened(text: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
+def truncate_middle(text: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
     """Cut the middle out of a text that is too long for a prompt, and say how much is missing."""
     if len(text) <= max_length:
         return text
@@ -137,7 +137,7 @@ def shortened(text: str, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
     return f"{text[:half]}\n[... {len(text) - 2 * half} characters omitted ...]\n{text[len(text) - half :]}"
 
 
-def failure(result: Result) -> str:
+def describe_failure(result: Result) -> str:
     """Return the result's standard error, plus the exit reason if no traceback explains the failure."""
     explained = result.ok or (result.exit_code == 1 and result.stderr)
     return f"{result.stderr.rstrip()}\n{'' if explained else result.reason}".strip()
@@ -146,8 +146,8 @@ def failure(result: Result) -> str:
 def format_result(result: Result, max_length: int = MAX_PROMPT_CHARACTERS) -> str:
     """Describe a result for a model: output, errors and value, cut to about `max_length` characters."""
     value = result.value_repr if result.value is None else repr(result.value)
-    parts = [part for part in (result.stdout.rstrip(), failure(result), value.rstrip()) if part]
-    return "\n".join(shortened(part, max_length // len(parts)) for part in parts)
+    parts = [part for part in (result.stdout.rstrip(), describe_failure(result), value.rstrip()) if part]
+    return "\n".join(truncate_middle(part, max_length // len(parts)) for part in parts)
 
 
 told = format_result  # the former name

@@ -19,7 +19,7 @@ from smolagents.local_python_executor import (  # type: ignore[import-untyped]  
     PythonExecutor,
 )
 
-from wetware.agents.session import Session, failure, shortened
+from wetware.agents.session import Session, describe_failure, truncate_middle
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -80,12 +80,12 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # untyped base cla
         self._answers.clear()
         result = self._session.run(code_action)
         # Standard error contains warnings, and the notice of a restart.
-        logs = shortened(result.stdout + result.stderr if result.ok else result.stdout)
+        logs = truncate_middle(result.stdout + result.stderr if result.ok else result.stdout)
         self.state["_print_outputs"] = logs
         if self._answers:
             return CodeOutput(output=self._answers[0], logs=logs, is_final_answer=True)
         if not result.ok:
-            raise InterpreterError(shortened(failure(result)))
+            raise InterpreterError(truncate_middle(describe_failure(result)))
         output = result.value_repr or None if result.value is None else result.value
         return CodeOutput(output=output, logs=logs, is_final_answer=False)
 

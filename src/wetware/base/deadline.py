@@ -34,7 +34,7 @@ class Deadline:
         self._began = clock()
         self._initial_uncounted = uncounted()
 
-    def left(self, worked: float = 0.0) -> float:
+    def seconds_left(self, worked: float = 0.0) -> float:
         """Return the seconds until the deadline should be checked again; 0 if it has expired.
 
         `worked` is CPU time in seconds, which always counts, even during an excluded period.

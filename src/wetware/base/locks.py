@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-__all__ = ["CAN_LOCK", "is_locked", "lock", "lock_shared", "one_at_a_time"]
+__all__ = ["CAN_LOCK", "directory_lock", "is_locked", "lock", "lock_shared"]
 
 CAN_LOCK = sys.platform != "win32"
 """Whether this platform supports file locks."""
@@ -64,7 +64,7 @@ def is_locked(file: IO[bytes]) -> bool | None:
 
 
 @contextlib.contextmanager
-def one_at_a_time(directory: Path) -> Iterator[None]:
+def directory_lock(directory: Path) -> Iterator[None]:
     """Hold an exclusive lock on a directory for the block, waiting for it if necessary.
 
     No effect if locks are not supported.

@@ -5,7 +5,7 @@ Invariants:
 1. Only this module inspects a loop's queue of ready callbacks, and only if the loop exposes it, as asyncio's
    own loops do.
 2. The code that extends a turn decides for how long, and returns the remaining callbacks to the loop
-   (`hand_back`).
+   (`reschedule_on_loop`).
 3. A callback's exception goes to the loop's exception handler as usual, and does not stop other callbacks.
 4. Only the last callback of a turn may run newly ready callbacks (`run_ready`). The loop counts a turn's
    callbacks when it starts, and would find one missing.
@@ -43,7 +43,7 @@ class TurnCallbacks:
         self.pending: deque[Callable[[], object]] = deque()
         self.ready: deque[Any] | None = getattr(loop, "_ready", None)
 
-    def others(self, besides: object = None) -> int:
+    def count_other_callbacks(self, besides: object = None) -> int:
         """Return how many callbacks other than `besides` are ready on the event loop.
 
         Return 0 if the loop does not expose its queue.
@@ -73,7 +73,7 @@ class TurnCallbacks:
         if not handle.cancelled():
             handle._run()  # noqa: SLF001 - as the loop does; it reports errors to the loop
 
-    def hand_back(self) -> None:
+    def reschedule_on_loop(self) -> None:
         """Schedule the pending callbacks on the event loop, after the callbacks that are already ready."""
         while self.pending:
             self._loop.call_soon(self.pending.popleft())

@@ -34,11 +34,11 @@ if TYPE_CHECKING:
 __all__ = [
     "UnsafeDirectoryError",
     "cache_root",
+    "directory_secret",
     "in_private_volume",
     "is_same_or_inside",
-    "overlap",
+    "paths_overlap",
     "private_directory",
-    "secret_in",
     "secret_path",
     "xdg_directory",
 ]
@@ -183,7 +183,7 @@ def secret_path(directory: Path) -> Path:
     return directory / "secret"
 
 
-def secret_in(directory: Path) -> bytes:
+def directory_secret(directory: Path) -> bytes:
     """Return the directory's 32-byte secret, creating it on first use. All processes get the same one."""
     path = secret_path(directory)
     for _ in range(3):
@@ -214,7 +214,7 @@ def _make_secret(path: Path, *, replace: bool) -> None:
         raise UnsafeDirectoryError(f"{error}; set WW_CACHE to another directory") from None
 
 
-def overlap(one: Path, other: Path) -> bool:
+def paths_overlap(one: Path, other: Path) -> bool:
     """Return whether two paths are the same, or one is inside the other."""
     return is_same_or_inside(one, other) or is_same_or_inside(other, one)
 

@@ -12,7 +12,7 @@ import shlex
 import stat
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import one_at_a_time
+from wetware.base.locks import directory_lock
 from wetware.base.private_directory import in_private_volume, private_directory
 from wetware.errors import LocalError
 
@@ -86,7 +86,7 @@ def _link_if_absent(draft: Path, path: Path) -> bool:
     except FileExistsError:
         return False
     except OSError:  # a file system without hard links
-        with one_at_a_time(path.parent):
+        with directory_lock(path.parent):
             if path.exists():
                 return False
             draft.replace(path)

@@ -12,9 +12,9 @@ from typing import Any, Final
 
 from wetware.base import plain_data
 
-__all__ = ["MAX_FILE_BYTES", "MAX_VALUE", "NAME", "decode", "encode", "usual"]
+__all__ = ["MAX_FILE_BYTES", "MAX_VALUE", "SNIPPET_FILENAME", "decode", "default_fields", "encode"]
 
-NAME: Final = "<snippet>"
+SNIPPET_FILENAME: Final = "<snippet>"
 """The name of a snippet in its tracebacks."""
 MAX_VALUE: Final = 4 << 20
 """The maximum size of a snippet's value, encoded as plain data."""
@@ -27,10 +27,10 @@ _TOKEN_LENGTH: Final = 32
 """The length of the token that marks the reply."""
 
 
-def usual() -> dict[str, Any]:
+def default_fields() -> dict[str, Any]:
     """Return the default values for all fields of a request except the token and the source."""
     return {
-        "name": NAME,
+        "name": SNIPPET_FILENAME,
         "values": {},
         "files": {},
         "max_files": MAX_FILE_BYTES,
@@ -41,7 +41,7 @@ def usual() -> dict[str, Any]:
     }
 
 
-_DEFAULT_FIELDS: Final = usual()
+_DEFAULT_FIELDS: Final = default_fields()
 _SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
 _TOKEN_OFFSET: Final = len(_PREFIX)
 _TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH

@@ -20,7 +20,15 @@ from typing import Any, Final
 
 from wetware.errors import LocalError
 
-__all__ = ["BomDecoder", "NotTextError", "decoded", "normalize_pem", "numbered_lines", "toml", "without_mark"]
+__all__ = [
+    "BomDecoder",
+    "NotTextError",
+    "decode_text",
+    "normalize_pem",
+    "numbered_lines",
+    "parse_toml",
+    "strip_bom",
+]
 
 # UTF-32's little-endian mark begins with UTF-16's
 _BYTE_ORDER_MARKS: Final = (
@@ -46,7 +54,7 @@ class NotTextError(LocalError):
     """The content is not text in a declared or default encoding."""
 
 
-def decoded(content: bytes, called: str, *, python: bool = False) -> str:
+def decode_text(content: bytes, called: str, *, python: bool = False) -> str:
     """Decode a file's content.
 
     Args:
@@ -74,7 +82,7 @@ def decoded(content: bytes, called: str, *, python: bool = False) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def without_mark(content: bytes) -> bytes:
+def strip_bom(content: bytes) -> bytes:
     """Convert content with a byte-order mark to plain UTF-8. Other content is returned unchanged."""
     encoding, rest = _detect_encoding(content)
     if encoding == "utf-8":
@@ -91,7 +99,7 @@ def normalize_pem(content: bytes, called: str) -> bytes:
     Raises:
         NotTextError: the content is not PEM, or is protected by a password.
     """
-    text = without_mark(content).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+    text = strip_bom(content).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     if b"-----BEGIN " not in text:
         raise NotTextError(
             f"{called} is not in PEM format (text with a -----BEGIN …----- line): convert it with `openssl "
@@ -105,7 +113,7 @@ def normalize_pem(content: bytes, called: str) -> bytes:
     return text
 
 
-def toml(text: str) -> dict[str, Any]:
+def parse_toml(text: str) -> dict[str, Any]:
     """Parse TOML. Raises `NotTextError` with the line number if it is invalid."""
     import tomllib  # imported lazily: it takes 2 ms, and most commands do not need it
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.capnp import hooks
 
-__all__ = ["PendingCall", "Pipeline", "set_shortcut", "undone_if_cancelled", "when_done"]
+__all__ = ["PendingCall", "Pipeline", "await_or_undo", "set_inline_waiter", "when_done"]
 
 P = TypeVar("P", bound="Pipeline")
 R_co = TypeVar("R_co", covariant=True, bound=StructReader)
@@ -34,7 +34,7 @@ R_co = TypeVar("R_co", covariant=True, bound=StructReader)
 _before_wait_hook: list[Callable[[hooks.Answer], object]] = []
 
 
-def set_shortcut(wait: Callable[[hooks.Answer], object] | None) -> None:
+def set_inline_waiter(wait: Callable[[hooks.Answer], object] | None) -> None:
     """Set a function that is called before a task waits for the answer to a call.
 
     A guest's event loop uses this function to get the answer without another loop iteration. The default
@@ -112,7 +112,7 @@ class PendingCall(Pipeline, Generic[R_co]):
 
 
 @types.coroutine
-def undone_if_cancelled(call: PendingCall[R_co], undo: Callable[[], object]) -> Generator[Any, None, R_co]:
+def await_or_undo(call: PendingCall[R_co], undo: Callable[[], object]) -> Generator[Any, None, R_co]:
     """Await a call that creates a resource, and call `undo` if this task is cancelled in the meantime.
 
     `undo` runs before the call is cancelled. Any calls that `undo` pipelines on the pending results therefore

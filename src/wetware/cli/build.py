@@ -248,7 +248,7 @@ def _build_python(
 def _compile(source: Source) -> bytes:
     from wetware.wasm.loading.loader import NotRunnableError
     from wetware.wasm.loading.module import read_module
-    from wetware.wasm.loading.runnable import GIVEN, check_runnable
+    from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable
 
     with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
         output = Path(scratch, "program.wasm")
@@ -270,7 +270,7 @@ def _compile(source: Source) -> bytes:
         raise CommandError(
             "this Go package is not a program", hint="it must be package main and have a main function"
         )
-    problems = check_runnable(read_module(content), GIVEN)
+    problems = check_runnable(read_module(content), PROVIDED_IMPORTS)
     if problems:
         raise CommandError(
             f"the built program cannot be run: {NotRunnableError(list(problems))}",

@@ -99,7 +99,7 @@ def _check_isolation() -> Outcome:
     import asyncio
 
     from wetware import Node
-    from wetware.wasm.isolation.confinement import missing_walls
+    from wetware.wasm.isolation.confinement import missing_isolation_layers
 
     async def run() -> int:
         async with Node() as node:
@@ -109,16 +109,16 @@ def _check_isolation() -> Outcome:
         return "missing", "process isolation needs Linux", ""
     if code := asyncio.run(run()):
         return "wrong", f"an empty program exited with {code} in an isolated process", ""
-    if missing := missing_walls():
+    if missing := missing_isolation_layers():
         todo = f"use a kernel with {' and '.join(missing)} so that --isolated adds a second isolation layer"
         return "missing", "isolated processes work, but are not confined", todo
     return "ok", "isolated processes work, confined by Landlock and seccomp", ""
 
 
 def _check_guard_pages() -> Outcome:
-    from wetware.wasm.memories import has_addresses
+    from wetware.wasm.memories import has_address_space
 
-    if not has_addresses():
+    if not has_address_space():
         todo = "ulimit -v unlimited"
         return (
             "missing",
@@ -202,9 +202,9 @@ def _check_open_files() -> Outcome:
 
 
 def _check_memory_maps() -> Outcome:
-    from wetware.wasm.memory_maps import MAPS, maps_for
+    from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 
-    capacity = MAPS.allowed // maps_for(1)
+    capacity = MEMORY_MAP_BUDGET.allowed // memory_map_count(1)
     if capacity < MIN_PROCESSES:
         return (
             "wrong",
@@ -215,9 +215,9 @@ def _check_memory_maps() -> Outcome:
 
 
 def _check_python() -> Outcome:
-    from wetware.wasm.python.runner import how_to_install_builder, is_kept
+    from wetware.wasm.python.runner import how_to_install_builder, is_cached
 
-    if is_kept():
+    if is_cached():
         return "ok", "the interpreter for Python programs is built", ""
     if todo := how_to_install_builder():
         return "missing", "the interpreter for Python programs is not built, and its builder is missing", todo

@@ -141,7 +141,7 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
     """Read one or more cluster keys from stdin and save them."""
     import sys
 
-    from wetware.base.text import decoded, numbered_lines
+    from wetware.base.text import decode_text, numbered_lines
     from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
     from wetware.cluster.keys.key_paths import save_ring
 
@@ -149,7 +149,7 @@ def import_key(*, cluster_key: Path | None, replace: bool) -> KeyCommandResult:
         raise click.UsageError(
             "cannot read the key from a terminal; pipe it in: ww cluster key import < FILE"
         )
-    said = numbered_lines(decoded(sys.stdin.buffer.read(65_536), "stdin"))
+    said = numbered_lines(decode_text(sys.stdin.buffer.read(65_536), "stdin"))
     ring = KeyRing([ClusterKey.parse(line) for _, line in said])
     path = _key_path(cluster_key)
     if not save_ring(path, ring, replace=replace):

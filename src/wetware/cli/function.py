@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 
 import click
 
-from wetware.base.text import decoded
+from wetware.base.text import decode_text
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
 from wetware.cli.connection_options import client_options, connected
@@ -142,7 +142,7 @@ def register(*, file: str, name: str, remove: bool, **given: Any) -> Outcome:
 
     async def call(client: ClusterClient) -> Outcome:
         if not remove:
-            source = decoded(read_input(file), file, python=True)
+            source = decode_text(read_input(file), file, python=True)
             registered = await client.functions.register(
                 source, name=name, **await source_spec(client, given)
             )

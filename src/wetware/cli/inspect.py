@@ -175,15 +175,15 @@ def _inspect_source(path: Path) -> Inspection:
 
 def inspect_bytes(name: str, content: bytes) -> Inspection:
     """Inspect the content of a program file."""
-    from wetware.base.text import without_mark
+    from wetware.base.text import strip_bom
     from wetware.wasm.loading.cid import Cid
     from wetware.wasm.loading.module import ModuleKind, kind_of, read_module
-    from wetware.wasm.loading.runnable import GIVEN, check_runnable, what_it_needs
+    from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
     from wetware.wasm.python.bundle import is_bundle
 
     if is_bundle(content):
         return _inspect_bundle(name, content)
-    content = without_mark(content)
+    content = strip_bom(content)
     kind = kind_of(content)
     binary = content
     try:
@@ -194,13 +194,13 @@ def inspect_bytes(name: str, content: bytes) -> Inspection:
         info = read_module(binary)
     except WetwareError as problem:
         return Inspection(name, str(Cid.of(binary)), kind.value, len(content), [str(problem)])
-    needs = what_it_needs(info)
+    needs = module_requirements(info)
     return Inspection(
         name=name,
         cid=str(Cid.of(binary)),
         kind=kind.value,
         size=len(content),
-        problems=[str(problem) for problem in check_runnable(info, GIVEN)],
+        problems=[str(problem) for problem in check_runnable(info, PROVIDED_IMPORTS)],
         memory=needs.minimum_memory,
         requests=group_wasi_imports(needs.wasi),
         imports=_other_imports(info),

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeVar
 import click
 
 from wetware.base import plain_data
-from wetware.base.text import decoded
+from wetware.base.text import decode_text
 from wetware.base.units import format_duration, format_size
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.command_error import CommandError
@@ -106,7 +106,7 @@ def use(*, queue: str, file: str, **given: Any) -> SilentResult:
     options = {name: given.pop(name) for name in _CONNECTION_OPTIONS}
     spec = {name: given.pop(name) for name in ("max_attempts", "concurrency", "rate", "keep")}
     content = read_input(file)
-    program = decoded(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
+    program = decode_text(content, file, python=True) if file == "-" or file.endswith(".py") else Path(file)
 
     async def declare() -> None:
         async with connected(reconnect=True, **options) as client:

@@ -9,7 +9,7 @@ import re
 from itertools import zip_longest
 from typing import Any, Final
 
-from wetware.base.text import decoded
+from wetware.base.text import decode_text
 from wetware.errors import LocalError
 
 __all__ = ["FORMATS", "read_items"]
@@ -30,7 +30,7 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
     if content.startswith(_SPREADSHEET_SIGNATURES):
         raise LocalError(f"{name} is a spreadsheet or an archive: save it as CSV")
     # Some DOS programs end a file with Ctrl-Z.
-    text, suffix = decoded(content, name).removesuffix("\x1a"), name.rpartition(".")[2].lower()
+    text, suffix = decode_text(content, name).removesuffix("\x1a"), name.rpartition(".")[2].lower()
     form = form or {"ndjson": "jsonl", "tsv": "csv"}.get(suffix, suffix)
     lines = [(number, line.strip()) for number, line in enumerate(text.split("\n"), 1) if line.strip()]
     rows: Any = [line for _, line in lines]

@@ -60,10 +60,10 @@ def apply_leash_file(
     """
     if rules is None:
         return http, tcp, {}
-    from wetware.base.text import decoded, toml
+    from wetware.base.text import decode_text, parse_toml
 
     try:
-        tables = toml(decoded(rules.read_bytes(), str(rules)))
+        tables = parse_toml(decode_text(rules.read_bytes(), str(rules)))
     except OSError as error:
         raise CommandError(f"cannot read the rules {rules}: {error.strerror}") from None
     held: dict[str, Http | Tcp | None] = {"http": http, "tcp": tcp}

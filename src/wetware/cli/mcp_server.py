@@ -73,7 +73,7 @@ _IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/svg+xml")
 class _Sessions:
     """The persistent interpreters, by the names that the client gives them.
 
-    With `keep`, they are saved and outlive this process (`sandbox/kept_interpreter.py`).
+    With `keep`, they are saved and outlive this process (`sandbox/named_interpreter.py`).
     """
 
     def __init__(self, node: Node | RemoteNode, spec: RunSpec, *, keep: bool) -> None:

@@ -139,10 +139,10 @@ def environment_file(path: str) -> dict[str, str]:
     Raises:
         ValueError: the file cannot be read, or a line is malformed.
     """
-    from wetware.base.text import NotTextError, decoded
+    from wetware.base.text import NotTextError, decode_text
 
     try:
-        text = decoded(Path(path).read_bytes(), path)
+        text = decode_text(Path(path).read_bytes(), path)
     except OSError as problem:
         raise ValueError(f"{path} cannot be read: {problem.strerror}") from None
     except NotTextError as problem:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.text import decoded
+from wetware.base.text import decode_text
 from wetware.cli.command_error import CommandError
 from wetware.cluster.core.policy import Policy
 from wetware.errors import LocalError
@@ -70,7 +70,7 @@ class PolicyFile:
         if isinstance(content, str):
             raise CommandError(f"cannot read the policy {self._path}: {content}")
         try:
-            policy = Policy.parse(decoded(content, "it"), grants=grant_names())
+            policy = Policy.parse(decode_text(content, "it"), grants=grant_names())
             check(policy)
         except LocalError as error:
             raise CommandError(f"the policy {self._path}: {error}") from None

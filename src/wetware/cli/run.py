@@ -210,9 +210,9 @@ def read_program(stream: BinaryIO) -> bytes:
 
 def _python_program(content: bytes) -> bytes:
     """Bundle source text as a Python program. Return other content unchanged, for the loader to reject."""
-    from wetware.base.text import without_mark
-    from wetware.wasm.loading.unlike_wasm import HEAD, may_be_python
+    from wetware.base.text import strip_bom
+    from wetware.wasm.loading.file_types import SNIFF_BYTES, may_be_python
     from wetware.wasm.python.bundle import MAIN, pack
 
-    source = without_mark(content)
-    return pack({MAIN: source}) if may_be_python(source[:HEAD]) else content
+    source = strip_bom(content)
+    return pack({MAIN: source}) if may_be_python(source[:SNIFF_BYTES]) else content

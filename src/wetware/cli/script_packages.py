@@ -58,11 +58,11 @@ def _note(line: str) -> None:
 
 def _source(program: Path | bytes) -> bytes:
     """Return the source of a program that is a single Python file, or empty bytes for any other program."""
-    from wetware.base.text import without_mark
+    from wetware.base.text import strip_bom
 
     if isinstance(program, Path):
         try:
-            return without_mark(program.read_bytes())
+            return strip_bom(program.read_bytes())
         except OSError:  # loading the file reports the error
             return b""
     from wetware.wasm.python.bundle import MAIN, is_bundle, unbundle

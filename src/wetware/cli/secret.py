@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 import click
 
-from wetware.base.text import decoded
+from wetware.base.text import decode_text
 from wetware.cli.app import LazyGroup, json_option
 from wetware.cli.connection_options import client_options, connected
 from wetware.cli.exit_codes import ExitCode
@@ -40,7 +40,7 @@ def _read_secret_value(name: str) -> str:
     if sys.stdin is not None and sys.stdin.isatty():
         return str(click.prompt(f"value of {name}", hide_input=True, err=True))
     content = b"" if sys.stdin is None else sys.stdin.buffer.read()
-    return decoded(content, "standard input").removesuffix("\n")
+    return decode_text(content, "standard input").removesuffix("\n")
 
 
 @click.command("set", short_help="Store a secret.", epilog="Example: ww secret set mail < token.txt")

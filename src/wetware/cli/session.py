@@ -20,7 +20,7 @@ from wetware.cli.results import Block, Fields, SilentResult, Table, Text
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from wetware.sandbox.snapshots.kept_sessions import KeptSession, KeptSessions
+    from wetware.sandbox.snapshots.session_index import SessionEntry, SessionIndex
     from wetware.services.blobs.store import BlobStore
     from wetware.wasm.python.session_format import Description
 
@@ -79,19 +79,19 @@ def _store(blobs: Path | None) -> BlobStore:
 
 
 @contextlib.contextmanager
-def _saved_sessions(blobs: Path | None) -> Iterator[KeptSessions]:
+def _saved_sessions(blobs: Path | None) -> Iterator[SessionIndex]:
     """Yield the store of saved sessions. An unknown session name becomes a "not found" command error."""
-    from wetware.sandbox.snapshots.kept_sessions import KeptSessions, NoSessionError
+    from wetware.sandbox.snapshots.session_index import NoSessionError, SessionIndex
 
     try:
-        yield KeptSessions(_store(blobs))
+        yield SessionIndex(_store(blobs))
     except NoSessionError as error:
         raise CommandError(
             str(error), exit_code=ExitCode.NOT_FOUND, hint="`ww session ls` lists them"
         ) from None
 
 
-def _row(found: KeptSession) -> dict[str, object]:
+def _row(found: SessionEntry) -> dict[str, object]:
     return {
         "name": found.name,
         "cid": str(found.cid),
@@ -109,7 +109,7 @@ def _format_time(moment: float) -> str:
 class SessionList:
     """The saved sessions."""
 
-    rows: Sequence[KeptSession]
+    rows: Sequence[SessionEntry]
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -140,7 +140,7 @@ def ls(*, blobs: Path | None) -> SessionList:
 class SessionDetails:
     """One saved session, with its description."""
 
-    session: KeptSession
+    session: SessionEntry
     description: Description
     stream: Literal["stdout", "stderr"] = "stdout"
 
@@ -238,7 +238,7 @@ class RemovedSessions(Removal):
 @json_option
 def rm(*, sessions: tuple[str, ...], blobs: Path | None) -> RemovedSessions:
     """Remove saved sessions. The exit code is 127 if any does not exist; the others are still removed."""
-    from wetware.sandbox.snapshots.kept_sessions import NoSessionError
+    from wetware.sandbox.snapshots.session_index import NoSessionError
 
     done: list[str] = []
     missing: list[str] = []

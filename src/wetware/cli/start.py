@@ -432,7 +432,7 @@ def _node_key(data: Path | None) -> Any:
 
 def _parse_volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path]:
     """Parse `NAME=DIR` pairs. Raises `CommandError` if a volume would expose the node's own files."""
-    from wetware.base.private_directory import overlap
+    from wetware.base.private_directory import paths_overlap
 
     volumes: dict[str, Path] = {}
     for pair in pairs:
@@ -441,7 +441,7 @@ def _parse_volumes(pairs: Sequence[str], kept: Sequence[Path]) -> dict[str, Path
             raise CommandError(f"invalid --volume {pair!r}: use NAME=DIR, with a unique name")
         volumes[name] = at = Path(path)
         for own in kept:
-            if overlap(own, at):
+            if paths_overlap(own, at):
                 raise CommandError(f"--volume {pair}: would expose the node's own files in {own} to programs")
     return volumes
 

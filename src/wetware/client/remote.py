@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Literal, TypeVar, Unpack, cast, overload
 
 from wetware.base.renamed import renamed_keywords
 from wetware.capnp.client import Client
-from wetware.capnp.pending import undone_if_cancelled
+from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON, DisconnectedError, UnimplementedError
 from wetware.client.old_nodes import check_limits, check_revision
 from wetware.client.remote_process import RemoteProcess
@@ -50,7 +50,7 @@ from wetware.spawn.arguments import check_arguments
 from wetware.spawn.old_nodes import reject_old_node
 from wetware.spawn.process import client_of
 from wetware.spawn.process_info import info_of
-from wetware.spawn.spec import SERVE, VOLUME, SpawnSpec
+from wetware.spawn.spec import SERVE, VOLUME_PREFIX, SpawnSpec
 from wetware.spawn.wire import new_request
 from wetware.wasm.limits import Limits
 from wetware.wasm.loading.cid import Cid
@@ -218,9 +218,9 @@ class RemoteNode(RemoteWorkMethods):
         Raises `LocalError` if the volume was not granted.
         """
         volumes = {
-            extra.name.removeprefix(VOLUME): extra.client
+            extra.name.removeprefix(VOLUME_PREFIX): extra.client
             for extra in self.session.extra
-            if extra.name.startswith(VOLUME)
+            if extra.name.startswith(VOLUME_PREFIX)
         }
         if name not in volumes:
             raise LocalError(
@@ -307,7 +307,7 @@ class RemoteNode(RemoteWorkMethods):
         promised = answer.process
         try:
             if request.isolated or soon:
-                begun = await self.ask_patiently(undone_if_cancelled(answer, promised.kill))
+                begun = await self.ask_patiently(await_or_undo(answer, promised.kill))
                 if request.isolated and not begun.isolated:
                     raise LocalError(
                         f"{self.name} is too old to isolate programs in operating-system processes"

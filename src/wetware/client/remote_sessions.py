@@ -66,10 +66,12 @@ class RemoteSessions:
         """Return the object to spawn in order to resume a saved session. See `Sessions.program`."""
         return await self.find(saved)
 
-    async def rest(self, process: RemoteProcess, request_rest: Coroutine[Any, Any, None]) -> State:
+    async def capture_when_idle(
+        self, process: RemoteProcess, request_rest: Coroutine[Any, Any, None]
+    ) -> State:
         """Suspend an interpreter process so that it can be snapshotted, and return its state.
 
-        See `Sessions.rest`.
+        See `Sessions.capture_when_idle`.
         """
         try:
             state: State = (
@@ -81,8 +83,8 @@ class RemoteSessions:
         await request_rest
         return state
 
-    async def taken(self, rested: State, limits: Limits) -> RemoteSession:
-        """Wrap the state of a suspended process as a session. See `Sessions.taken`."""
+    async def snapshot_from_capture(self, rested: State, limits: Limits) -> RemoteSession:
+        """Wrap the state of a suspended process as a session. See `Sessions.snapshot_from_capture`."""
         info = await self._call_without_timeout(rested.info())
         return RemoteSession(self._node, rested, limits, info.memory)
 

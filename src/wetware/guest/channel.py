@@ -187,7 +187,7 @@ async def connect(protocol: Callable[[], P]) -> tuple[ChannelTransport, P]:
     """
     loop = asyncio.get_running_loop()
     if isinstance(loop, GuestLoop):
-        loop.check_free()
+        loop.check_no_connection()
     made = protocol()
     transport = ChannelTransport(loop, made)
     await transport.began

@@ -20,7 +20,7 @@ from wetware.base import plain_data
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
-__all__ = ["display", "install", "keep", "restore", "show", "taken"]
+__all__ = ["display", "install", "queue_display", "restore", "show", "take_queued"]
 
 _REPR_METHODS: Final = {
     "_repr_html_": "text/html",
@@ -95,7 +95,7 @@ def _call_bundle(method: Callable[..., Any]) -> Any:
     return method()
 
 
-def keep(value: object) -> bool:
+def queue_display(value: object) -> bool:
     """Queue all rich representations of a value for display. Return True if it has any."""
     if forms := _representations(value):
         _display_queue.append(forms)
@@ -110,7 +110,7 @@ def display(*values: Any, raw: bool = False, **_options: object) -> None:
     for value in values:
         if not raw:
             print(repr(value))  # noqa: T201 - as notebooks without pictures do
-            keep(value)
+            queue_display(value)
             continue
         if "text/plain" in value:
             print(value["text/plain"])  # noqa: T201 - as above
@@ -125,11 +125,11 @@ def show(value: object, *_arguments: object, **_options: object) -> None:
     if getattr(builtins, "display", None) is not display:
         message = "a program cannot display figures: write the figure to a file"
         print(f"{type(value).__name__}.show: {message}", file=sys.stderr)  # noqa: T201 - for the program's user
-    elif not keep(value):
+    elif not queue_display(value):
         print(repr(value))  # noqa: T201 - as `display`
 
 
-def taken(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
+def take_queued(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
     """Empty the display queue. Return the values that fit in `max_bytes`, and the total queued size."""
     fitting, total = [], 0
     for forms in _display_queue:
@@ -141,7 +141,7 @@ def taken(max_bytes: int) -> tuple[list[dict[str, str | bytes]], int]:
 
 
 def restore(shown: list[dict[str, str | bytes]]) -> None:
-    """Put values that `taken` returned back at the front of the display queue."""
+    """Put values that `take_queued` returned back at the front of the display queue."""
     _display_queue[:0] = shown
 
 

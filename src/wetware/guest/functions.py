@@ -34,7 +34,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from wetware.base.units import parse_duration
 from wetware.errors import LimitError, LocalError
-from wetware.guest import display, host, moving, threads
+from wetware.guest import display, host, snapshot_resources, threads
 from wetware.guest.runner.ending import flush_files
 from wetware.guest.session import uses_host
 
@@ -148,7 +148,7 @@ class _Function:
         flush_files()
         if host.files():
             self._files.update(name for name, _ in host.changed_files())
-        self._shown += display.taken(sys.maxsize)[0]
+        self._shown += display.take_queued(sys.maxsize)[0]
 
     def release_outputs(self) -> None:
         """Include all files and images that the function has produced in the next reply."""
@@ -195,7 +195,7 @@ class _Function:
         due = self._next_timer_time()
         return not (
             self.task.done()
-            or self._loop.asks_host
+            or self._loop.is_waiting_for_host
             or self._loop._ready  # type: ignore[attr-defined]  # noqa: SLF001 - a thread may have just added to it
             or (due is not None and due < self._loop.time() + MIN_SUSPEND_SECONDS)
         )
@@ -208,7 +208,10 @@ class _Function:
         if (
             self._suspend_blockers is None
         ):  # checked once per turn, since it takes a system call for each descriptor
-            self._suspend_blockers = [*moving.note(), *(["a block of `connect`"] if uses_host() else [])]
+            self._suspend_blockers = [
+                *snapshot_resources.record_open_resources(),
+                *(["a block of `connect`"] if uses_host() else []),
+            ]
         return not self._suspend_blockers
 
     def _next_timer_time(self) -> float | None:

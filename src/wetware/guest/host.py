@@ -66,7 +66,6 @@ __all__ = [
     "exchange",
     "files",
     "forget_directories",
-    "interrupt_by",
     "prepare_rest",
     "print_bytes",
     "print_files",
@@ -76,6 +75,7 @@ __all__ = [
     "read_request",
     "run_alone",
     "serve",
+    "set_interrupt_signal",
     "thread_count",
     "wait",
     "wake_loop",
@@ -172,7 +172,7 @@ def read_request() -> str:
     return _host.request()
 
 
-def interrupt_by(signal: int) -> None:
+def set_interrupt_signal(signal: int) -> None:
     """Make the host trigger this signal's handler whenever standard input is readable."""
     _host.interrupts(signal)
 

@@ -23,7 +23,7 @@ from wetware.schema.host_object_capnp import HostObject
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-__all__ = ["GrantedObject", "ObjectClient", "found"]
+__all__ = ["GrantedObject", "ObjectClient", "resolve_granted"]
 
 
 class ObjectClient(Client):
@@ -66,7 +66,7 @@ class GrantedObject:
         return f"<{self._name} of the host>"
 
 
-async def found(what: object) -> object:
+async def resolve_granted(what: object) -> object:
     """Resolve a `GrantedObject` to its capability, so that it can be passed to a child."""
     return await what._find(what._name) if isinstance(what, GrantedObject) else what  # noqa: SLF001 - of this file
 
@@ -75,7 +75,7 @@ async def _call(what: ObjectClient | GrantedObject, method: str, /, *args: objec
     if RELAYS and RELAYS[0].is_needed():
         return RELAYS[0].run(_call(what, method, *args, **named))
     arguments = plain_data.encode([args, named])
-    client: Any = await found(what)
+    client: Any = await resolve_granted(what)
     try:
         answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
     except UnimplementedError:

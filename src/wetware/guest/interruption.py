@@ -3,8 +3,8 @@
 Invariants:
 
 1. While the interrupt request is unread, the host triggers the handler every few milliseconds and wakes any
-   wait (`host.interrupt_by`). An exception can be swallowed, for example in `__del__`, so it is raised again
-   after `RETRY_SECONDS`.
+   wait (`host.set_interrupt_signal`). An exception can be swallowed, for example in `__del__`, so it is
+   raised again after `RETRY_SECONDS`.
 2. The snippet's code, and libraries that it calls, get a `KeyboardInterrupt`. Interrupting wetware's own code
    or asyncio would leave it half done, so there the exception is deferred until control returns.
 3. Inside the event loop, the snippet's task is cancelled, and code that keeps computing also gets a
@@ -64,7 +64,7 @@ class Interruption:
     def install(self) -> None:
         """Install the signal handler, so that the host can interrupt snippets."""
         signal.signal(_SIGNAL, self._handle_signal)
-        host.interrupt_by(_SIGNAL)
+        host.set_interrupt_signal(_SIGNAL)
 
     def begin(self) -> None:
         """Reset the state at the start of a snippet."""
@@ -140,7 +140,7 @@ class Interruption:
         monitoring: Any = sys.monitoring  # type: ignore[attr-defined]  # guests have Python 3.14
         events = monitoring.events
 
-        def back(code: CodeType, *_position: object) -> None:
+        def on_return(code: CodeType, *_position: object) -> None:
             if not threads.is_main():  # another thread is running the same function
                 return
             monitoring.set_local_events(_MONITORING_TOOL, code, 0)
@@ -150,7 +150,7 @@ class Interruption:
         if monitoring.get_tool(_MONITORING_TOOL) is None:
             monitoring.use_tool_id(_MONITORING_TOOL, "wetware")
         for event in (events.JUMP, events.LINE):
-            monitoring.register_callback(_MONITORING_TOOL, event, back)
+            monitoring.register_callback(_MONITORING_TOOL, event, on_return)
         monitoring.set_local_events(_MONITORING_TOOL, code, events.JUMP | events.LINE)
 
 

@@ -62,7 +62,7 @@ class GuestLink(Link):
         loop.attach(self)
 
     # --- called by the event loop
-    def take(self) -> bytes | bytearray:
+    def take_outgoing(self) -> bytes | bytearray:
         """Return the bytes to write with the next poll."""
         agenda = self.runner.agenda
         if agenda.due:  # so that releases from this iteration go out in the same write
@@ -76,12 +76,12 @@ class GuestLink(Link):
         pieces: list[Any] = encoder.take()
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
 
-    def give(self, content: bytes) -> None:
+    def feed(self, content: bytes) -> None:
         """Handle received bytes. Empty bytes mean EOF."""
         try:
             if content:
                 more = self.peer.feed(content, 0 if self.blocked else self.options.messages_per_turn)
-                self._after(more=more)
+                self._schedule_next_step(more=more)
             elif not self._shut:
                 self.ended("the host has closed the connection")
         except Exception as error:  # noqa: BLE001 - report our own bugs without ending the loop or a task
@@ -94,13 +94,13 @@ class GuestLink(Link):
         try:
             taken = 0 if self._unsent else host.write(content)
         except BrokenPipeError:
-            self.shut()
+            self.close_gracefully()
             self.ended("the host has closed the connection")
             return
         if taken < len(content):
             self._unsent += memoryview(content)[taken:]
             self.peer.encoder.probe = self._unsent.__len__
-            self.steer()
+            self.update_flow_control()
 
     def writable(self) -> None:
         """Flush buffered data, now that the host has space."""
@@ -115,7 +115,7 @@ class GuestLink(Link):
 
     # --- Link
     def flush(self) -> None:
-        if not self._loop.asks_next:
+        if not self._loop.will_poll_next:
             super().flush()
 
     def send(self, pieces: list[Any]) -> None:
@@ -126,12 +126,14 @@ class GuestLink(Link):
     def _wake(self) -> None:
         """Do nothing: the event loop polls by itself."""
 
-    def steer(self) -> None:
+    def update_flow_control(self) -> None:
         if not self._shut:
-            self.interest = (host.READABLE if self.wants_more else 0) | (host.WRITABLE if self._unsent else 0)
-            self._loop.look()
+            self.interest = (host.READABLE if self.should_read else 0) | (
+                host.WRITABLE if self._unsent else 0
+            )
+            self._loop.update_interest()
 
-    def shut(self) -> None:
+    def close_gracefully(self) -> None:
         """Detach from the event loop. Data that the host has not accepted is lost."""
         if not self._shut:
             self._shut = True
@@ -142,7 +144,7 @@ class GuestLink(Link):
                 self._flushed = None
 
     # --- closing
-    def lose(self, why: str) -> None:
+    def drop_connection(self, why: str) -> None:
         """Drop the connection without notifying the host.
 
         This is used after resuming from a snapshot, when the process has a new host.
@@ -159,7 +161,7 @@ class GuestLink(Link):
         self._unsent.clear()
         self.ended(why)
 
-    async def taken(self) -> None:
+    async def wait_until_sent(self) -> None:
         """Wait up to `linger` seconds until the host has accepted all sent data."""
         self.flush()
         if self._unsent and self._flushed is None:
@@ -174,7 +176,7 @@ class GuestLink(Link):
         """Close the connection, after delivering sent data if the host accepts it in time."""
         if self.closed.done():
             return
-        await self.taken()
+        await self.wait_until_sent()
         self.peer.end("this side has closed the connection")
         self.peer.encoder.take()
         self.ended("this side has closed the connection")

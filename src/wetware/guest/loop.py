@@ -9,8 +9,8 @@ Invariants:
    `MAX_ITERATIONS_WITHOUT_POLL` iterations.
 3. The RPC connection (`attach`) is written and read within the poll itself, before anything else runs.
 4. If a task awaits an RPC result while nothing else is ready, it polls from within its own step
-   (`wait_here`), which saves a round trip through the loop. This is skipped if it could delay anything: while
-   callbacks are ready, inside a plain callback, or in a task that was started eagerly by another task.
+   (`wait_inline`), which saves a round trip through the loop. This is skipped if it could delay anything:
+   while callbacks are ready, inside a plain callback, or in a task that was started eagerly by another task.
 5. The RPC connection outlives its loop: after that loop is closed, `new_event_loop` reopens it. So every
    `asyncio.run` of a program can use the granted capabilities.
 6. `add_reader` and `add_writer` support `host.CHANNEL`, standard input and sockets. The host wakes the loop
@@ -27,7 +27,7 @@ from collections.abc import Callable, Collection, Mapping
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.capnp.pending import set_shortcut
+from wetware.capnp.pending import set_inline_waiter
 from wetware.errors import LocalError
 from wetware.guest import host, threads
 from wetware.guest.sockets import Sockets
@@ -80,16 +80,16 @@ class _HostSelector(selectors.BaseSelector):
         if descriptor not in {host.STDIN, host.CHANNEL}:
             self._sockets.register(descriptor, events)
         key = self._keys[descriptor] = selectors.SelectorKey(fileobj, descriptor, events, data)
-        self.look()
+        self.update_interest()
         return key
 
     def unregister(self, fileobj: FileDescriptorLike) -> selectors.SelectorKey:
         key = self._keys.pop(self._descriptor(fileobj))
         self._sockets.unregister(key.fd)
-        self.look()
+        self.update_interest()
         return key
 
-    def look(self) -> None:
+    def update_interest(self) -> None:
         """Recompute the set of events to wait for."""
         interest = 0 if self.link is None else self.link.interest
         interest |= host.SOCKETS if self._sockets else 0
@@ -144,14 +144,14 @@ class _HostSelector(selectors.BaseSelector):
         if link is None:
             ready = host.wait(self._interest, timeout)
         else:
-            out = link.take()
+            out = link.take_outgoing()
             ready, content = host.exchange(out, self._interest, timeout)
             if ready & host.REFUSED:
                 link.write(out)
                 return []
             if ready & host.READABLE:
                 # a clean context: new tasks must not inherit the waiter's
-                self._context.run(link.give, content)
+                self._context.run(link.feed, content)
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
             ready &= host.STDIN_READABLE
@@ -161,22 +161,22 @@ class _HostSelector(selectors.BaseSelector):
     def _poll_with_requests(self, requests: RequestStream, timeout: float | None) -> list[_Event]:
         """Like `_poll`, but exchange data on the HTTP request stream instead of the RPC channel."""
         link = self.link
-        if link is not None and (out := link.take()) and host.exchange(out, 0, 0)[0] & host.REFUSED:
+        if link is not None and (out := link.take_outgoing()) and host.exchange(out, 0, 0)[0] & host.REFUSED:
             link.write(out)
-        content = requests.take()
+        content = requests.take_outgoing()
         if requests.out:
             timeout = 0
         ready, received = host.serve(content, self._interest | requests.interest, timeout)
         if ready & host.REFUSED:
-            requests.refused(content)
+            requests.requeue_unsent(content)
             return []
         if ready & host.REQUESTS_WRITABLE:
             requests.writable()
         if ready & host.REQUESTS:
-            self._context.run(requests.give, received)
+            self._context.run(requests.feed, received)
         if link is not None:
             if ready & host.READABLE and (got := host.read(READ_SIZE)) is not None:
-                self._context.run(link.give, got)
+                self._context.run(link.feed, got)
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
             ready &= ~(host.READABLE | host.WRITABLE)
@@ -193,12 +193,12 @@ class _HostSelector(selectors.BaseSelector):
             events.append((self._keys[host.CHANNEL], mask))
         return events
 
-    def lose(self, descriptors: Collection[int]) -> list[selectors.SelectorKey]:
+    def invalidate_descriptors(self, descriptors: Collection[int]) -> list[selectors.SelectorKey]:
         """Unregister sockets that no longer exist, and return their keys."""
         found = [self._keys.pop(descriptor) for descriptor in descriptors if descriptor in self._keys]
         for key in found:
             self._sockets.unregister(key.fd)
-        self.look()
+        self.update_interest()
         return found
 
     def close(self) -> None:
@@ -220,23 +220,23 @@ class GuestLoop(asyncio.SelectorEventLoop):
         super().__init__(self._host)
 
     # --- the connection with the host
-    def check_free(self) -> None:
+    def check_no_connection(self) -> None:
         """Raise `LocalError` if the channel to the host is already in use."""
         if self._host.link is not None or host.CHANNEL in self._host.get_map():
             raise LocalError("this program is connected with its host already; there is one connection")
 
     def attach(self, link: GuestLink) -> None:
         """Start handling the I/O of an RPC connection."""
-        self.check_free()
+        self.check_no_connection()
         self._host.link = link
-        self._host.look()
+        self._host.update_interest()
         _connected_loops[:] = [self]
 
     def detach(self, link: GuestLink) -> None:
         """Stop handling the I/O of an RPC connection."""
         if self._host.link is link:
             self._host.link = None
-            self._host.look()
+            self._host.update_interest()
             _connected_loops.clear()
 
     def close(self) -> None:
@@ -249,28 +249,28 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._timer_cancelled_count = 0
         self._host.close()
 
-    def open_again(self) -> None:
+    def reopen(self) -> None:
         """Reopen the loop after `close`, resetting everything except the RPC connection."""
         self._closed = self._asyncgens_shutdown_called = self._executor_shutdown_called = False
         self._exception_handler = self._default_executor = None
         self.set_task_factory(None)
-        self._host.look()
+        self._host.update_interest()
 
     def serve(self, requests: RequestStream) -> None:
         """Start receiving requests and sending their responses."""
         self._host.requests = requests
 
-    def look(self) -> None:
+    def update_interest(self) -> None:
         """Recompute the set of events to wait for, after the connection's `interest` flags have changed."""
-        self._host.look()
+        self._host.update_interest()
 
     @property
-    def asks_next(self) -> bool:
+    def will_poll_next(self) -> bool:
         """Whether the event loop will poll the host before it runs any callback."""
         return self._blocked and not self._ready  # type: ignore[attr-defined]  # private to asyncio
 
     @property
-    def asks_host(self) -> bool:
+    def is_waiting_for_host(self) -> bool:
         """Whether an RPC call to the host is in flight, or a socket is being waited for."""
         link = self._host.link
         return self._host.waits_for_sockets or (
@@ -286,7 +286,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def on_idle(self, called: Callable[[], bool] | None) -> None:
         self._host.on_idle = called
 
-    def wait_here(self, answer: Answer) -> None:
+    def wait_inline(self, answer: Answer) -> None:
         """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""
         if self._thread_id != get_ident():  # type: ignore[attr-defined]  # private to asyncio
             return
@@ -301,7 +301,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._step = None  # code that the responses trigger must not wait here too
         try:
             while not (answer.done or ready or self._stopping or task.cancelling()):  # type: ignore[attr-defined,union-attr]  # private to asyncio
-                timeout = self._until_timer()
+                timeout = self._seconds_until_timer()
                 if timeout is not None and (timeout <= 0 or self._has_cancelled_timers()):
                     return
                 if events := selector.wait(timeout):
@@ -310,9 +310,9 @@ class GuestLoop(asyncio.SelectorEventLoop):
             self._step = step
 
     # --- after resuming from a snapshot
-    def lose(self, descriptors: Collection[int]) -> None:
+    def invalidate_descriptors(self, descriptors: Collection[int]) -> None:
         """Fail the transports and waiters of connections that did not survive the snapshot."""
-        waited_for = self._host.lose(descriptors)
+        waited_for = self._host.invalidate_descriptors(descriptors)
         transports: Any = self._transports  # type: ignore[attr-defined]  # private to asyncio
         for descriptor in descriptors:
             if (transport := transports.get(descriptor)) is not None:
@@ -327,16 +327,16 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def run_forever(self) -> None:
         is_main = threads.is_main()  # there is one shortcut for the whole process
         if is_main:
-            set_shortcut(self.wait_here)
+            set_inline_waiter(self.wait_inline)
         try:
             super().run_forever()
         finally:
             if is_main:
-                set_shortcut(None)
+                set_inline_waiter(None)
             if self._host.link is not None:
                 self._host.link.flush()  # no poll follows that would write it
 
-    def _until_timer(self) -> float | None:
+    def _seconds_until_timer(self) -> float | None:
         """Return the seconds until the next timer, or None if there is none."""
         scheduled = self._scheduled  # type: ignore[attr-defined]  # private to asyncio
         return scheduled[0].when() - self.time() if scheduled else None
@@ -347,7 +347,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         return bool(first.cancelled() or self._timer_cancelled_count > MAX_CANCELLED_TIMERS)
 
     def _run_once(self) -> None:
-        timeout = self._until_timer()
+        timeout = self._seconds_until_timer()
         if self._debug or (timeout is not None and (timeout <= 0 or self._has_cancelled_timers())):  # type: ignore[attr-defined]  # private to asyncio
             super()._run_once()  # type: ignore[misc]  # private to asyncio
             return
@@ -425,7 +425,7 @@ def new_event_loop() -> GuestLoop:
     """Reopen and return the closed loop that holds the RPC connection, or else create a new loop."""
     for loop in _connected_loops:
         if loop.is_closed():
-            loop.open_again()
+            loop.reopen()
             return loop
     return GuestLoop()
 

@@ -22,11 +22,11 @@ import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final, TypeVar, Unpack, cast, overload
 
-from wetware.capnp.pending import undone_if_cancelled
+from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError, WetwareError
-from wetware.guest.host_objects import GrantedObject, ObjectClient, found
+from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_granted
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
 from wetware.guest.process import Process
@@ -36,7 +36,7 @@ from wetware.schema.process_capnp import Events
 from wetware.services.blobs.client import Blobs
 from wetware.services.capstore.store import Store
 from wetware.spawn.arguments import check_arguments
-from wetware.spawn.spec import VOLUME, SpawnSpec
+from wetware.spawn.spec import VOLUME_PREFIX, SpawnSpec
 from wetware.spawn.wire import new_request
 
 if TYPE_CHECKING:
@@ -153,19 +153,19 @@ class Host:
         """
         check_arguments(spec, ChildSpec)
         if capabilities := spec.get("capabilities"):
-            spec["capabilities"] = {name: await found(held) for name, held in capabilities.items()}
+            spec["capabilities"] = {name: await resolve_granted(held) for name, held in capabilities.items()}
         request = new_request(spec, self, output="inherit", inherits=True)
         if program is not None:
             request.program.bytecode = program
         else:
             request.program.cid = spec.get("cid") or await self._own_program()
         spawned = self.executor.spawn(request=request)
-        return Process((await undone_if_cancelled(spawned, spawned.process.kill)).process)
+        return Process((await await_or_undo(spawned, spawned.process.kill)).process)
 
     def volume(self, name: str) -> Volume:
         """Return a granted volume by name, whether or not it was granted with the `volume:` prefix."""
         granted = [extra.name for extra in self.session.extra]
-        return self.capability(VOLUME + name if VOLUME + name in granted else name, Volume)
+        return self.capability(VOLUME_PREFIX + name if VOLUME_PREFIX + name in granted else name, Volume)
 
     async def _own_program(self) -> bytes:
         self._program = self._program or bytes((await self.process.info()).cid)
@@ -202,7 +202,7 @@ class Host:
                 with contextlib.suppress(WetwareError):  # the host has closed the connection
                     await self._init.provide(capability=None)
                     await self._init.events(handler=None)
-            await cast("GuestLink", self.connection.link).taken()
+            await cast("GuestLink", self.connection.link).wait_until_sent()
 
 
 class _Events(Events.Server):
@@ -266,7 +266,7 @@ def uses_host() -> bool:
 def forget_host(why: str) -> None:
     """Drop the connection after resuming from a snapshot, because the process has a new host."""
     for connection in _connection:
-        cast("GuestLink", connection.link).lose(why)
+        cast("GuestLink", connection.link).drop_connection(why)
     _connection.clear()
     _host.clear()
 

@@ -32,7 +32,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.base import plain_data, snippet_request
 from wetware.errors import LocalError
-from wetware.guest import display, host, moving, threads
+from wetware.guest import display, host, snapshot_resources, threads
 from wetware.guest.interruption import Interruption
 from wetware.guest.plain_values import to_plain
 from wetware.guest.relay import RELAYS, Relay
@@ -52,7 +52,7 @@ __all__ = ["main"]
 
 _VALUE: Final = "__value__"
 _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
-_AWAITS_FLAG: Final = inspect.CO_COROUTINE
+_COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
 _MAX_REPR: Final = 10_000
 _BYTES_PER_ITEM: Final = 8
@@ -126,7 +126,7 @@ class _SnippetRunner:
         try:
             size = len(plain_data.encode(value, large_numbers=self._large_numbers))
         except LocalError:
-            display.keep(value)
+            display.queue_display(value)
             return {"repr": _safe_repr(value), **self._plain_value_field(value)}
         return {"value": value} if size <= self._max_value else {"repr": _safe_repr(value), "too_large": size}
 
@@ -145,10 +145,10 @@ class _SnippetRunner:
         """
         value = None
         # As in a notebook, if any part awaits, all parts see a running event loop.
-        loop = self._open_loop() if any(code.co_flags & _AWAITS_FLAG for code in codes) else None
+        loop = self._open_loop() if any(code.co_flags & _COROUTINE_FLAG for code in codes) else None
         others = set() if self._loop is None else asyncio.all_tasks(self._loop)
         for code in codes:
-            if code.co_flags & _AWAITS_FLAG:
+            if code.co_flags & _COROUTINE_FLAG:
                 work = eval(code, names)  # noqa: S307 - running snippets is the purpose
                 value = self.run_coroutine(work, self._context, others, keep_tasks=self.persistent)
             else:
@@ -171,7 +171,7 @@ class _SnippetRunner:
         files = host.changed_files() if host.files() else []
         if files:
             reply["files"] = files
-        shown, size = display.taken(self._max_value)
+        shown, size = display.take_queued(self._max_value)
         if shown:
             reply["display"] = shown
         if size > self._max_value:
@@ -251,14 +251,14 @@ class _SnippetRunner:
 
     def resume(self, first: dict[str, Any]) -> None:
         """Initialize a process that was resumed from a snapshot, using its first request."""
-        moving.take_over(cast("GuestLoop | None", self._loop))
+        snapshot_resources.restore_resources(cast("GuestLoop | None", self._loop))
         self._interruption.install()
         self._token = first["token"]
         os.environ.update(first["environment"])
         time_zone.refresh()
         if first["renewed"]:
             random.seed(int.from_bytes(os.urandom(32)))
-            preload.renew()
+            preload.reseed()
         for name in first["capabilities"]:
             self.module.__dict__[name] = granted(name)
         self.load_inputs(first)
@@ -272,7 +272,7 @@ class _SnippetRunner:
         elif "rest" in request:
             threads.prepare_snapshot()
             flush_files()
-            moving.note()
+            snapshot_resources.record_open_resources()
         if "source" not in request:  # for example, an interrupt that arrived too late
             return
         open_output()
@@ -358,7 +358,7 @@ def _split(source: str, name: str) -> list[CodeType]:
     except SyntaxError:  # the line continues an earlier one, or is not an expression
         return []
     # Do not split if the first part awaits: its tasks would be cancelled before the last line runs.
-    return [] if first.co_flags & _AWAITS_FLAG else [first, code]
+    return [] if first.co_flags & _COROUTINE_FLAG else [first, code]
 
 
 def _compile_storing_value(source: str, name: str) -> CodeType:
@@ -438,7 +438,7 @@ def _warm_up(source: str, values: dict[str, object]) -> None:
     """Run a warm-up snippet against a fake host, because there is no real one at build time."""
     token = "0" * 32
     if values:
-        first = {"token": token, **snippet_request.usual(), "source": source, "values": values}
+        first = {"token": token, **snippet_request.default_fields(), "source": source, "values": values}
         content = plain_data.encode(first)
     else:
         content = snippet_request.encode(token, source)
@@ -459,7 +459,7 @@ def _warm_up(source: str, values: dict[str, object]) -> None:
         if main_module is not None:
             sys.modules["__main__"] = main_module
         (imports.request, imports.files), (sys.stdout, sys.stderr) = real, streams
-        linecache.cache.pop(snippet_request.NAME, None)
+        linecache.cache.pop(snippet_request.SNIPPET_FILENAME, None)
         asyncio.set_event_loop(None)
 
 
@@ -472,7 +472,7 @@ def begin() -> None:
     _runners.append(runner)
 
 
-def rests() -> bool:
+def is_persistent() -> bool:
     """Return whether this is a persistent interpreter.
 
     Between snippets, a persistent interpreter returns to the host, so that its call stack is empty.

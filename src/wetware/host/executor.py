@@ -19,8 +19,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import ClosedError, LimitError, LocalError
-from wetware.host.ahead import PrestartedProcesses
 from wetware.host.heap import HeapTrimmer
+from wetware.host.prestarted import PrestartedProcesses
 from wetware.host.process import Process
 from wetware.host.process_streams import OutputFilterFactory, ProcessStreams, new_channel
 from wetware.host.spawn_plan import SpawnPlan
@@ -49,7 +49,7 @@ from wetware.spawn.waiting import deadline_of
 from wetware.wasm.engine import Engine
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.limits import Limits
-from wetware.wasm.memory_maps import MAPS, maps_for
+from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.node_memory import NODE_MEMORY, NodeMemory, default_memory
 from wetware.wasm.scheduler import Scheduler
 from wetware.wasm.signal_mask import check_headroom
@@ -82,7 +82,7 @@ def default_max_processes() -> int:
 
     The system's limit on memory maps allows this many, if each process has one memory (`memory_maps.py`).
     """
-    return MAPS.allowed // maps_for(1)
+    return MEMORY_MAP_BUDGET.allowed // memory_map_count(1)
 
 
 class Executor:
@@ -94,7 +94,7 @@ class Executor:
         max_processes: the maximum number of live processes.
         max_memory: the maximum total memory of all processes, in bytes (`wasm/node_memory.py`).
         clean: creates a filter for each stream that a process inherits (for terminals); None for no filter.
-        standby: the number of pre-started interpreters for snippets (`ahead.py`).
+        standby: the number of pre-started interpreters for snippets (`prestarted.py`).
     """
 
     def __init__(
@@ -112,7 +112,7 @@ class Executor:
         self.memory = NodeMemory(default_memory() if max_memory is None else max_memory)
         self._scheduler = Scheduler(engine, self._on_end, self.memory, runners)
         self._ahead = PrestartedProcesses(self._scheduler, standby)
-        self._heap = HeapTrimmer(engine.rest)
+        self._heap = HeapTrimmer(engine.free_pooled)
         self._workers: Workers | None = None
         self._stimuli: deque[Stimulus] = deque()
         self._handling = False
@@ -159,7 +159,7 @@ class Executor:
         if link is not None:
             self.check_is_local(link)
         limits = Limits.of(plan.get("limits"))
-        committed, counted = program.commitment(limits.memory)  # raises if the memory cannot fit
+        committed, counted = program.initial_memory_charge(limits.memory)  # raises if the memory cannot fit
         check_headroom()
         connect, kind = plan.get("connect"), plan.get("channel", "auto")
         channel = new_channel(kind, program)
@@ -259,23 +259,23 @@ class Executor:
 
         Raises `LimitError`.
         """
-        MAPS.take(fiber.maps)
+        MEMORY_MAP_BUDGET.acquire(fiber.memory_map_count)
         try:
-            self.memory.take(fiber.committed)
+            self.memory.acquire(fiber.committed)
             try:
                 if fiber.budgets:
                     self.memory.reserve(fiber.budgets, fiber.committed)
                     fiber.reserved = fiber.committed
             except BaseException:
-                self.memory.give_back(fiber.committed)
+                self.memory.release(fiber.committed)
                 raise
         except BaseException:
-            MAPS.give_back(fiber.maps)
+            MEMORY_MAP_BUDGET.release(fiber.memory_map_count)
             raise
 
     def _release_reservation(self, fiber: Fiber | IsolatedGuest) -> None:
-        MAPS.give_back(fiber.maps)
-        self.memory.give_back(fiber.committed)
+        MEMORY_MAP_BUDGET.release(fiber.memory_map_count)
+        self.memory.release(fiber.committed)
         if fiber.budgets:
             self.memory.reserve(fiber.budgets, -fiber.reserved)
 
@@ -302,7 +302,7 @@ class Executor:
             from wetware.wasm.isolation.workers import Workers
 
             self._workers = Workers(self._on_end, self.memory, interpreted=self._engine.interpreted)
-            self._workers.get_ready()
+            self._workers.prefork()
         return self._workers
 
     def check_is_local(self, process: Process) -> None:
@@ -383,7 +383,7 @@ class Executor:
         process.pid = entry.pid
         fiber = process.fiber
         if process.numbered and fiber.wasi is not None:
-            fiber.wasi.number(entry.pid, entry.ppid)
+            fiber.wasi.set_pid_arguments(entry.pid, entry.ppid)
         process.begun()
         fiber.program.process_started()
         reason = self._runner_of(fiber).start(fiber)

@@ -377,7 +377,7 @@ class ExecutorFacade(Executor_Server):
             raise LocalError(
                 "cannot snapshot the process: it is on another node, or not visible to this session"
             )
-        return {"state": await states.at_rest(found)}
+        return {"state": await states.capture_when_idle(found)}
 
     async def saved(self, *, cid: Any, context: Any) -> Any:
         return {"state": await self._session_states().saved(bytes(cid))}

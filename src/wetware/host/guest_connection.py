@@ -159,7 +159,7 @@ class GuestConnection:
         """Write bytes to the channel. Return False if the guest's buffer is full."""
         for usage in self._usages:
             usage.bytes += len(content)
-        return self._closed or self._channel.feed(content) or not self._channel.on_room(self._on_writable)
+        return self._closed or self._channel.feed(content) or not self._channel.on_space(self._on_writable)
 
     def _count_call(self, interface_id: int, method_id: int) -> None:
         """Count a call made by the guest."""

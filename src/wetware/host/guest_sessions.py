@@ -38,7 +38,7 @@ from wetware.services.channels.server import NodeChannels
 from wetware.services.volumes import DirectoriesInUse
 from wetware.spawn.approval_waits import APPROVAL_NOTIFIER_NAME, track_approval_waits
 from wetware.spawn.process_info import reason_fields
-from wetware.wasm.streams.outputs import Borrowed
+from wetware.wasm.streams.outputs import BorrowedOutput
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -309,7 +309,7 @@ class Guests:
             return {"stdout": "null", "stderr": "null"}
         outputs = spawner.fiber.outputs
         return {
-            name: Borrowed(outputs[descriptor]) if descriptor in outputs else "null"
+            name: BorrowedOutput(outputs[descriptor]) if descriptor in outputs else "null"
             for name, descriptor in (("stdout", 1), ("stderr", 2))
         }
 

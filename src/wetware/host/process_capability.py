@@ -120,7 +120,7 @@ class ProcessFacade(Process_Server):
         stream = self.process.stderr if stderr else self.process.stdout
         if stream is None:
             raise LocalError("the output of this process is not retained; spawn it detached to get logs")
-        at, content, ended = await stream.look(offset, min(limit, 1 << 20), wait=wait)
+        at, content, ended = await stream.peek(offset, min(limit, 1 << 20), wait=wait)
         return {"content": content, "offset": at, "ended": ended}
 
     async def address(self, *, context: Any) -> Any:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from wetware.errors import LocalError
 from wetware.wasm.streams.channel import Channel
 from wetware.wasm.streams.inputs import CLOSED, BytesInput, InheritedInput, Input, PipeInput
-from wetware.wasm.streams.outputs import NULL, Borrowed, Capture, FileOutput, Output, PipeOutput
+from wetware.wasm.streams.outputs import NULL, BorrowedOutput, Capture, FileOutput, Output, PipeOutput
 from wetware.wasm.streams.shared_output import LineOutput, SharedOutput
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class ProcessStreams:
             return NULL
         if isinstance(spec, Path):
             return FileOutput(spec)
-        if isinstance(spec, Borrowed):
+        if isinstance(spec, BorrowedOutput):
             return spec
         raise LocalError(
             f"invalid output {spec!r}; choose 'inherit', 'capture', 'pipe', 'null', or give a Path"

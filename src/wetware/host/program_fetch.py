@@ -27,8 +27,8 @@ from wetware.errors import ClosedError, LimitError, WetwareError
 from wetware.host.blob_peers import PeeringBlobs
 from wetware.schema.blobs_capnp import BlobSource
 from wetware.schema.process_capnp import BytecodeCache
-from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE, Manifest
-from wetware.services.blobs.fetch import ask_nodes
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES, Manifest
+from wetware.services.blobs.fetch import query_nodes
 from wetware.services.blobs.incoming import checked_pieces
 from wetware.services.blobs.transfer import Holder, Transfer
 from wetware.wasm.loading.bytecode import NotCachedError
@@ -187,7 +187,7 @@ class _Search:
                 return content
         content = await self._fetch_whole_from_any()
         if not content and self._fetcher.cluster_peers is not None:
-            await ask_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_claim)
+            await query_nodes(_PeerPrograms(self._fetcher.cluster_peers), self._request_claim)
         content = content or await self._fetch_pieces() or await self._fetch_whole_from_any()
         if not content:
             raise self._size_error or NotFoundAnywhereError(self._failure_message())
@@ -235,7 +235,7 @@ class _Search:
         """Fetch a program that fits in one response. Return empty bytes on failure or a CID mismatch."""
         try:
             async with asyncio.timeout(self._fetcher.patience):
-                answer = await held.pieces(cid=self._cid.binary, first=0, count=-(-size // PIECE))
+                answer = await held.pieces(cid=self._cid.binary, first=0, count=-(-size // PIECE_BYTES))
         except (TimeoutError, WetwareError):
             return b""
         content = bytes(answer.content)
@@ -294,7 +294,7 @@ class _Search:
         """Download the program sequentially from a source that supports only the original protocol."""
         fetcher, loop = self._fetcher, asyncio.get_running_loop()
         async with asyncio.timeout(fetcher.patience) as limit:
-            part = await cache.part(cid=self._cid.binary, offset=0, limit=PIECE)
+            part = await cache.part(cid=self._cid.binary, offset=0, limit=PIECE_BYTES)
             size = self._check_size(part.size)
             content = bytearray(part.chunk)
             limit.reschedule(None)  # time spent waiting for the budget is not the holder's fault
@@ -302,7 +302,7 @@ class _Search:
             try:
                 limit.reschedule(loop.time() + fetcher.patience + size / MIN_BYTES_PER_SECOND)
                 while part.chunk and len(content) < size:
-                    part = await cache.part(cid=self._cid.binary, offset=len(content), limit=PIECE)
+                    part = await cache.part(cid=self._cid.binary, offset=len(content), limit=PIECE_BYTES)
                     content += part.chunk
             finally:
                 await fetcher.budget.release(size)

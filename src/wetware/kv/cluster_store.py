@@ -53,7 +53,7 @@ if TYPE_CHECKING:
     from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
-    from wetware.sandbox.snapshots.session_copies import SessionCopies
+    from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.schema.store_capnp import Member
     from wetware.services.blobs.server import NodeBlobs
 
@@ -91,7 +91,11 @@ class ClusterStore:
     """
 
     def __init__(
-        self, data: Path | None, blobs: NodeBlobs[Any], etcd: str = "", sessions: SessionCopies | None = None
+        self,
+        data: Path | None,
+        blobs: NodeBlobs[Any],
+        etcd: str = "",
+        sessions: SessionReplicator | None = None,
     ) -> None:
         self.service: StoreService[PeerId] = StoreService(lambda: self, self.recover)
         self.blobs = NamedBlobs(blobs, self)

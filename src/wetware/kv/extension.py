@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
     from wetware.kv.cluster_names import ClusterNames
     from wetware.kv.cluster_store import ClusterStore
-    from wetware.sandbox.snapshots.session_copies import SessionCopies
+    from wetware.sandbox.snapshots.session_copies import SessionReplicator
 
 __all__ = ["KvExtension"]
 
@@ -39,7 +39,7 @@ class KvExtension(Extension):
     _cluster: ClusterContext
 
     def __init__(
-        self, guests: Guests, data: Path | None, etcd: str, sessions: Callable[[], SessionCopies]
+        self, guests: Guests, data: Path | None, etcd: str, sessions: Callable[[], SessionReplicator]
     ) -> None:
         self._guests = guests
         self._data = data

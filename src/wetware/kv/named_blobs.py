@@ -31,7 +31,7 @@ from wetware.kv.core.group import DEFAULT_VOTER_COUNT, LARGE_CLUSTER_NODES, LARG
 from wetware.kv.core.transaction import Transaction
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.blobs.spreading import order, spread
+from wetware.services.blobs.replication import rank_nodes, replicate
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -107,9 +107,9 @@ class NamedBlobs:
 
         Return None if the writer is the node itself and the blob must be skipped.
         """
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         if not hold.owner:
-            owner = await asyncio.to_thread(fetcher.store.private_to, cid)
+            owner = await asyncio.to_thread(fetcher.store.session_owner, cid)
             return cid, hold._replace(owner=owner or "")
         readable = await fetcher.readable(cid, self._blobs.rights_of(writer or hold.owner).viewer)
         if readable:
@@ -139,7 +139,7 @@ class NamedBlobs:
         voters = await self._store.voters()
         while True:
             candidates, wanted = _candidates(cid, neighbours.replicas(), voters)
-            count, failure = await spread(candidates, wanted, request)
+            count, failure = await replicate(candidates, wanted, request)
             if voters:
                 count, wanted = len(holders.intersection(voters)), len(voters)
             if count <= wanted // 2:
@@ -155,7 +155,7 @@ class NamedBlobs:
 
         With `limited`, raise `LimitError` if the blob would exceed its owner's storage limit.
         """
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         limit = self._blobs.rights_of(hold.owner).limit if limited else None
         self._unreferenced_since.pop((cid, hold), None)  # a new value is about to name it
         self._committed.discard((cid, hold))
@@ -163,14 +163,14 @@ class NamedBlobs:
 
     async def restore(self, cid: BlobCid, hold: Hold, source: BlobSource) -> None:
         """Fetch a blob from a backup, and replicate it like a newly referenced blob."""
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(cid, source, pin=partial(fetcher.store.hold, hold=hold, limit=None), private=True)
         await self._replicate(cid, hold, limited=False)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
         """Immediately release an account's holds on a blob, unless the blob is a saved session."""
-        store = (await self._blobs.opened()).store
-        if await asyncio.to_thread(store.private_to, cid) is None:
+        store = (await self._blobs.ensure_open()).store
+        if await asyncio.to_thread(store.session_owner, cid) is None:
             await asyncio.to_thread(
                 store.discard, cid, lambda hold: hold.owner == owner or hold == LEGACY_HOLD
             )
@@ -237,7 +237,7 @@ class NamedBlobs:
             candidates, wanted = _candidates(cid, self._last_seen, voters)
             if self._neighbours.me in candidates[:wanted]:
                 mine.add(cid)
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         held = await asyncio.to_thread(_reference_holds, fetcher.store)
         # A copy that is here already needs all its holds too, or an earlier version's pin stays unclaimed.
         for cid in mine | {cid for cid, _ in held if cid in named}:
@@ -299,7 +299,7 @@ class NamedBlobs:
 
 def _candidates(cid: BlobCid, peers: Iterable[str], voters: Sequence[str | None]) -> tuple[list[str], int]:
     """Return the candidate nodes for a blob, voters first, and the desired number of replicas."""
-    candidates = sorted(order(cid, peers), key=lambda peer: peer not in voters)
+    candidates = sorted(rank_nodes(cid, peers), key=lambda peer: peer not in voters)
     wanted = max(
         len(voters), LARGE_CLUSTER_VOTERS if len(candidates) >= LARGE_CLUSTER_NODES else DEFAULT_VOTER_COUNT
     )

@@ -33,7 +33,7 @@ from wetware.cluster.net.addresses import parse_address
 from wetware.errors import BrokenError, LimitError, LocalError, NodeLostError, RemoteError, WetwareError
 from wetware.pool.core.dispatch import Dispatch, Run, StartRun
 from wetware.pool.mapping import map_concurrently
-from wetware.sandbox.function_source import ITEM, call_of
+from wetware.sandbox.function_source import ITEM, source_with_call
 from wetware.sandbox.run import RunSpec
 from wetware.sandbox.source_text import reject_file_name
 
@@ -232,7 +232,7 @@ class Pool:
         text = (
             source
             if isinstance(source, str)
-            else call_of(source, ITEM, [*given, *(spec.get("capabilities") or ())])
+            else source_with_call(source, ITEM, [*given, *(spec.get("capabilities") or ())])
         )
 
         async def work(item: Any) -> Result:

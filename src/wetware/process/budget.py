@@ -26,7 +26,7 @@ from wetware.process.reasons import Limit
 if TYPE_CHECKING:
     from wetware.process.entry import Entry
 
-__all__ = ["TOTAL_CPU", "TOTAL_MEMORY", "TOTAL_PROCESSES", "Budget", "Budgets", "spend", "take_memory"]
+__all__ = ["TOTAL_CPU", "TOTAL_MEMORY", "TOTAL_PROCESSES", "Budget", "Budgets", "charge_cpu", "charge_memory"]
 
 TOTAL_PROCESSES: Final = "total-processes"
 TOTAL_MEMORY: Final = "total-memory"
@@ -87,7 +87,7 @@ Budgets = tuple[Budget, ...]
 """All budgets that a process counts against."""
 
 
-def take_memory(budgets: Budgets, count: int) -> Limit | None:
+def charge_memory(budgets: Budgets, count: int) -> Limit | None:
     """Charge `count` bytes to all budgets atomically; a negative count releases memory.
 
     Returns:
@@ -102,7 +102,7 @@ def take_memory(budgets: Budgets, count: int) -> Limit | None:
     return None
 
 
-def spend(budgets: Budgets, nanoseconds: int) -> Limit | None:
+def charge_cpu(budgets: Budgets, nanoseconds: int) -> Limit | None:
     """Charge CPU time to all budgets. Return a limit that is now exceeded, or None."""
     over = None
     for budget in budgets:

@@ -9,7 +9,7 @@ from wetware.host.extension import Extension
 
 if TYPE_CHECKING:
     from wetware.host.guest_sessions import Guests
-    from wetware.sandbox.snapshots.session_copies import SessionCopies
+    from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.sandbox.snapshots.session_states import SessionStates
     from wetware.sandbox.snapshots.session_store import SessionStore
 
@@ -24,11 +24,11 @@ class SandboxExtension(Extension):
         guests.states = self._states_of
 
     @cached_property
-    def replicas(self) -> SessionCopies:
+    def replicas(self) -> SessionReplicator:
         """The object that replicates saved sessions to and from this node."""
-        from wetware.sandbox.snapshots.session_copies import SessionCopies
+        from wetware.sandbox.snapshots.session_copies import SessionReplicator
 
-        return SessionCopies(self._guests.blobs)
+        return SessionReplicator(self._guests.blobs)
 
     @cached_property
     def sessions(self) -> SessionStore:
@@ -40,4 +40,4 @@ class SandboxExtension(Extension):
     def _states_of(self, account: str, max_bytes: int | None) -> SessionStates:
         from wetware.sandbox.snapshots.session_states import SessionStates
 
-        return SessionStates(self.sessions.of(account, max_bytes))
+        return SessionStates(self.sessions.for_account(account, max_bytes))

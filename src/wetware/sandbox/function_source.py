@@ -21,13 +21,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
     from types import CodeType
 
-__all__ = ["ITEM", "call_of", "last_function", "source_of"]
+__all__ = ["ITEM", "last_function", "source_of", "source_with_call"]
 
 ITEM: Final = "item"
 """The variable that holds the current item when the same source is run over many items."""
 
 
-def call_of(function: Callable[..., Any], argument: str, given: Collection[str] = ()) -> str:
+def source_with_call(function: Callable[..., Any], argument: str, given: Collection[str] = ()) -> str:
     """Return source code that defines and calls `function`, and evaluates to the call's result.
 
     Args:

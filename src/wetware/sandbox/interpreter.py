@@ -32,7 +32,7 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import parse_duration
 from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError
 from wetware.process.reasons import Exited, Killed, Limit
-from wetware.sandbox.replies import cut_reply, limit_of, new_token, request, result_fields
+from wetware.sandbox.replies import exceeded_limit, extract_reply, new_token, request, result_fields
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
@@ -270,7 +270,7 @@ class Interpreter:
                 self._start_idle_timer()
 
     async def _wake(self) -> None:
-        """Restart the process if it was suspended to save memory. Overridden by `KeptInterpreter`."""
+        """Restart the process if it was suspended to save memory. Overridden by `NamedInterpreter`."""
 
     @renamed_keywords(copies="replicas")
     async def save(self, *, replicas: int = 1, expires: float | str | None = None) -> SavedSession:
@@ -290,20 +290,22 @@ class Interpreter:
         if replicas < 1:
             raise LocalError(f"replicas must be at least 1, not {replicas}")
         until, sessions = expiry(expires), sessions_of(self._node)
-        return await sessions.keep(await self._take_state(), copies=replicas, expires=until)
+        return await sessions.keep(await self._capture_state(), copies=replicas, expires=until)
 
-    async def _take_state(self) -> SavedSession:
+    async def _capture_state(self) -> SavedSession:
         sessions = sessions_of(self._node)
         async with self._exclusive():
             rested = await self._capture_process()
-        return await sessions.taken(rested, self._limits)  # outside the lock: snippets can run again
+        return await sessions.snapshot_from_capture(
+            rested, self._limits
+        )  # outside the lock: snippets can run again
 
     async def _capture_process(self) -> Any:
-        """Capture the state of the idle process, to pass to `Sessions.taken`.
+        """Capture the state of the idle process, to pass to `Sessions.snapshot_from_capture`.
 
         The caller must hold the lock.
         """
-        return await sessions_of(self._node).rest(self._process, self._send({"rest": True}))
+        return await sessions_of(self._node).capture_when_idle(self._process, self._send({"rest": True}))
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
         """Create independent copies of this interpreter, with the same state, grants and limits.
@@ -320,7 +322,7 @@ class Interpreter:
         """
         if count < 1:
             raise LocalError(f"count must be at least 1, not {count}")
-        saved = await self._take_state()
+        saved = await self._capture_state()
         spec: Any = {name: given for name, given in self._spec.items() if name not in NEW_SESSION_ARGUMENTS}
         forks = [
             Interpreter(self._node, self._idle, spec, saved, renewed=not same_random) for _ in range(count)
@@ -361,7 +363,7 @@ class Interpreter:
         output, errors = self._output[:], self._errors.replace(self._token.encode(), b"")
         reason = self._reason(reply, stopped)
         if isinstance(reason, Exited):
-            reason = limit_of(reply, output, self._token) or reason
+            reason = exceeded_limit(reply, output, self._token) or reason
             reason = apply_output_limit(reason, output, errors, self._output_limit)
         else:
             apply_output_limit(reason, output, errors, self._output_limit)
@@ -412,13 +414,13 @@ class Interpreter:
             # An earlier wait that timed out may already have removed the reply from the output, so remember
             # it.
             if self._reply is None:
-                self._reply = cut_reply(self._output, self._token)
+                self._reply = extract_reply(self._output, self._token)
             reply = self._reply
             if reply is not None and self._token.encode() in self._errors:
                 return reply
             if not self.alive:
                 await asyncio.wait(self._tasks[:2])
-                return reply or cut_reply(self._output, self._token)
+                return reply or extract_reply(self._output, self._token)
             size = len(self._output) + len(self._errors)
             if size > self._output_limit + 2 * MAX_FILE_BYTES:
                 return None

@@ -22,10 +22,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from blake3 import blake3
 
-from wetware.base.locks import one_at_a_time
+from wetware.base.locks import directory_lock
 from wetware.base.package_extras import COMPRESSION
 from wetware.base.private_directory import cache_root, private_directory
-from wetware.base.text import decoded
+from wetware.base.text import decode_text
 from wetware.capnp.rpc.exceptions import OverloadedError
 from wetware.errors import LocalError
 from wetware.wasm.limits import Limits
@@ -113,7 +113,7 @@ def script_with_packages(source: bytes, say: Callable[[str], object]) -> bytes |
         BrokenError: The package index is unreachable.
     """
     try:
-        requirements = script_requirements(decoded(source, "it", python=True))
+        requirements = script_requirements(decode_text(source, "it", python=True))
     except (ValueError, LocalError) as error:
         raise BundleError(f"its script metadata is invalid: {error}; correct it") from None
     for requirement in requirements:
@@ -155,7 +155,7 @@ def _get_or_build(
     made_of = [PYTHON, RUN_SNIPPETS.decode(), requirements, wheels, *([imports.decode()] if imports else [])]
     key = blake3(json.dumps(made_of).encode()).hexdigest()
     path = private_directory(cache_root() / "packages") / f"{key}.pyz"
-    with one_at_a_time(path.parent):  # concurrent callers wait, and then find the program built
+    with directory_lock(path.parent):  # concurrent callers wait, and then find the program built
         made = not path.is_file()
         if made:
             path.parent.joinpath(f"{key}.new").write_bytes(_build(requirements, links, imports, say))

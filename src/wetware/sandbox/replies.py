@@ -23,7 +23,7 @@ from wetware.wasm.python.program import RUN_SNIPPETS
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-__all__ = ["PROGRAM", "cut_reply", "framed", "limit_of", "new_token", "request", "result_fields"]
+__all__ = ["PROGRAM", "exceeded_limit", "extract_reply", "framed", "new_token", "request", "result_fields"]
 
 PROGRAM: Final = pack({MAIN: RUN_SNIPPETS})
 
@@ -53,7 +53,7 @@ def framed(encoded: bytes) -> bytes:
     return len(encoded).to_bytes(4, "big") + encoded
 
 
-def limit_of(reply: Mapping[str, Any] | None, output: bytearray, token: str) -> Limit | None:
+def exceeded_limit(reply: Mapping[str, Any] | None, output: bytearray, token: str) -> Limit | None:
     """Return the size limit that the reply or its value exceeded, or None.
 
     `output` must be the process's complete output.
@@ -81,7 +81,7 @@ def _is_display(forms: object) -> bool:
     )
 
 
-def cut_reply(output: bytearray, token: str, since: int = 0) -> dict[str, Any] | None:
+def extract_reply(output: bytearray, token: str, since: int = 0) -> dict[str, Any] | None:
     """Remove the reply from the output, and return it; None if there is no complete, valid reply.
 
     The reply's `files` are a mapping from names to bytes.

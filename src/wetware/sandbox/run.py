@@ -24,15 +24,15 @@ from wetware.errors import LimitError, LocalError
 from wetware.process.reasons import Exited, Limit
 from wetware.sandbox.replies import (
     PROGRAM,
-    cut_reply,
+    exceeded_limit,
+    extract_reply,
     framed,
-    limit_of,
     new_token,
     request,
     result_fields,
 )
 from wetware.sandbox.result import Result
-from wetware.sandbox.running import Running
+from wetware.sandbox.running import ActiveRun
 from wetware.sandbox.source_text import reject_file_name
 from wetware.sandbox.tracing import traced_run
 from wetware.schema.host_object_capnp import HostObject, HostObject_Server
@@ -151,9 +151,9 @@ async def _run(node: Spawner, source: str | Path | Program | bytes, options: dic
     output, errors = running.output, running.errors
     reply: dict[str, Any] = {}
     if running.token:
-        found = cut_reply(output, running.token)
+        found = extract_reply(output, running.token)
         if isinstance(reason, Exited):
-            reason = limit_of(found, output, running.token) or reason
+            reason = exceeded_limit(found, output, running.token) or reason
         reply = found or {}
         reason = apply_output_limit(reason, output, errors, running.max_output)
     running.flush_output()
@@ -174,7 +174,7 @@ async def _start_program(
     limits: Limits,
     on_output: Callable[[str], object] | None,
     options: dict[str, Any],
-) -> Running:
+) -> ActiveRun:
     # Use a list to pop every option: `any` over a generator would stop at the first one that is set.
     if any([options.pop(name, None) for name in _SOURCE_ONLY_ARGUMENTS]):  # noqa: C419
         raise LocalError(
@@ -183,7 +183,7 @@ async def _start_program(
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
     process = await _spawn_method(node, on_output)(program, stdout="pipe", stderr="pipe", **options)
-    return Running(process, on_output=on_output)
+    return ActiveRun(process, on_output=on_output)
 
 
 async def _start_snippet(
@@ -192,7 +192,7 @@ async def _start_snippet(
     limits: Limits,
     on_output: Callable[[str], object] | None,
     options: dict[str, Any],
-) -> Running:
+) -> ActiveRun:
     """Start an interpreter, with the snippet and its stdin as its standard input."""
     output, allowed = limits.output or 0, _with_reply_allowance(limits)
     # Without this, the space for the reply alone would make a node refuse the run under a policy.
@@ -214,7 +214,7 @@ async def _start_snippet(
     process = await _spawn_method(node, on_output)(
         program, stdin=content, stdout="pipe", stderr="pipe", **options
     )
-    return Running(process, token, output, on_output)
+    return ActiveRun(process, token, output, on_output)
 
 
 def _add_compression(source: str, options: dict[str, Any]) -> None:
@@ -263,7 +263,7 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
     dirs = options.get("dirs") or ()
     return {
         "token": token,
-        **snippet_request.usual(),
+        **snippet_request.default_fields(),
         "values": options.pop("values", None) or {},
         "files": files,
         "granted": list(dirs) if hasattr(dirs, "items") else [str(each.guest) for each in dirs],

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import BrokenError
 from wetware.process.reasons import NodeLost
-from wetware.sandbox.replies import cut_reply
+from wetware.sandbox.replies import extract_reply
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.spawn.process_info import ProcessInfo
 
-__all__ = ["EndedRun", "Running", "collect"]
+__all__ = ["ActiveRun", "EndedRun", "collect"]
 
 READ_CHUNK_BYTES: Final = 1 << 18
 STOP_GRACE_SECONDS: Final = 2.0
@@ -53,7 +53,7 @@ class EndedRun:
     errors: bytes
 
 
-class Running:
+class ActiveRun:
     """A running process and its output so far.
 
     Args:
@@ -124,8 +124,8 @@ class Running:
     def flush_output(self) -> None:
         """Pass the remaining output to `on_output`. The snippet's reply must already be removed from it."""
         if self._forwarders is not None:
-            self._forwarders[0].rest(self.output)
-            self._forwarders[1].rest(self.errors)
+            self._forwarders[0].forward_remaining(self.output)
+            self._forwarders[1].forward_remaining(self.errors)
 
     def _read_nowait(self) -> None:
         self.output += self.process.stdout.read_nowait()
@@ -162,7 +162,7 @@ class Running:
 
     def _flush_after_stop(self) -> None:
         if self.token:
-            cut_reply(self.output, self.token)
+            extract_reply(self.output, self.token)
         with contextlib.suppress(Exception):  # do not mask the error that stopped the run
             self.flush_output()
 
@@ -174,8 +174,8 @@ class Running:
     def _check_output(self) -> None:
         """Deliver new output, and kill the snippet if it has exceeded its output limit."""
         if self._forwarders is not None:
-            self._forwarders[0].more(self.output)
-            self._forwarders[1].more(self.errors)
+            self._forwarders[0].forward_new(self.output)
+            self._forwarders[1].forward_new(self.errors)
         if (
             self.token
             and self._kill_task is None
@@ -191,7 +191,7 @@ class _OutputForwarder:
 
     Args:
         callback: Called with the text.
-        token: The reply marker. Output from there on is held back until `rest` is called.
+        token: The reply marker. Output from there on is held back until `forward_remaining` is called.
     """
 
     def __init__(self, callback: Callable[[str], object], token: str = "") -> None:
@@ -200,7 +200,7 @@ class _OutputForwarder:
         self._position = 0
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
 
-    def more(self, stream: bytearray) -> None:
+    def forward_new(self, stream: bytearray) -> None:
         """Pass new text to the callback, stopping before the reply marker or any text that may start it."""
         end = len(stream)
         if self._token:
@@ -212,7 +212,7 @@ class _OutputForwarder:
                 end -= next((size for size in prefix_sizes if stream.endswith(self._token[:size])), 0)
         self._forward(stream, end, final=False)
 
-    def rest(self, stream: bytearray) -> None:
+    def forward_remaining(self, stream: bytearray) -> None:
         """Deliver all remaining text."""
         self._forward(stream, len(stream), final=True)
 

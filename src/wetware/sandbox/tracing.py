@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from wetware.sandbox.traced_calls import TracedCalls
 
-__all__ = ["Traced", "current_span", "is_enabled", "set_error", "trace_calls"]
+__all__ = ["TracedSpan", "current_span", "is_enabled", "set_error", "trace_calls"]
 __all__ += ["traced_run", "traced_send", "traced_snippet", "traced_task"]
 
 
@@ -51,7 +51,7 @@ def set_error(span: Span, error_type: str, description: str = "") -> None:
     span.set_status(StatusCode.ERROR, description or error_type)
 
 
-class Traced:
+class TracedSpan:
     """The span of a run, snippet or task."""
 
     def __init__(self, span: Span) -> None:
@@ -90,27 +90,27 @@ def trace_calls(options: dict[str, Any]) -> TracedCalls | None:
 
 
 @contextmanager
-def _traced_code(name: str, node: object, calls: TracedCalls, *, last: bool) -> Iterator[Traced]:
+def _traced_code(name: str, node: object, calls: TracedCalls, *, last: bool) -> Iterator[TracedSpan]:
     node_name = str(getattr(node, "name", "") or "")
     with current_span(
         calls.tracer, name, attributes={"wetware.node": node_name} if node_name else {}
     ) as span:
         calls.enter(span)
         try:
-            yield Traced(span)
+            yield TracedSpan(span)
         finally:
             calls.leave(span)
             if last:
                 calls.end_open_calls()
 
 
-def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[Traced | None]:
+def traced_run(node: object, options: dict[str, Any]) -> AbstractContextManager[TracedSpan | None]:
     """Return a context manager that traces a run, and wrap the capabilities in `options`."""
     calls = trace_calls(options)
     return nullcontext() if calls is None else _traced_code("run", node, calls, last=True)
 
 
-def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextManager[Traced | None]:
+def traced_snippet(node: object, calls: TracedCalls | None) -> AbstractContextManager[TracedSpan | None]:
     """Return a context manager that traces one snippet. `calls` is the result of `trace_calls`."""
     return nullcontext() if calls is None else _traced_code("snippet", node, calls, last=False)
 
@@ -142,7 +142,7 @@ def traced_send(queue: str, count: int) -> Iterator[str]:
 
 
 @contextmanager
-def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> Iterator[Traced | None]:
+def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> Iterator[TracedSpan | None]:
     """Trace one attempt of a job, or one period of execution of a durable function.
 
     The new span links to the span from `traced_send`.
@@ -164,4 +164,4 @@ def traced_task(queue: str, traceparent: str, attributes: Mapping[str, Any]) -> 
         links=[Link(sender)] if sender.is_valid else [],
         attributes={**_messaging("process", queue), **attributes},
     ) as span:
-        yield Traced(span)
+        yield TracedSpan(span)

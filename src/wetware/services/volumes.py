@@ -24,7 +24,7 @@ import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
 
-from wetware.base.private_directory import cache_root, overlap
+from wetware.base.private_directory import cache_root, paths_overlap
 from wetware.capnp.rpc.exceptions import FailedError
 from wetware.capnp.rpc.vat import local
 from wetware.errors import LimitError, LocalError
@@ -206,7 +206,7 @@ def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) 
     if not root.is_dir():
         raise LocalError(f"cannot use {path} for the volume {name}: it is not a directory")
     for kept in (*_user_private_directories(), *away_from):
-        if overlap(root, kept):
+        if paths_overlap(root, kept):
             raise LocalError(
                 f"cannot use {path} as a volume: programs could access {kept}, which nodes rely on"
             )

@@ -5,7 +5,7 @@ Invariants:
 1. A connection handles one request at a time. Pipelined requests are queued, and reading pauses meanwhile. An
    invalid request is rejected after all earlier ones have their responses.
 2. Every buffer is bounded: request heads (`MAX_HEADER_BYTES`), bodies (`Serve.body`), the bytes between body
-   chunks, and data waiting for a slow application or client (`WINDOW`).
+   chunks, and data waiting for a slow application or client (`WINDOW_BYTES`).
 3. Every wait for the client has a deadline (`set_read_deadline`): `HEADER_TIMEOUT_SECONDS` for a request
    head, and `Serve.idle` for a client that sends or reads nothing.
 4. If a response finishes before its request does, the rest of the request is read and discarded for a while.
@@ -34,7 +34,7 @@ from wetware.serving.core.request_head import (
 from wetware.serving.core.response import ResponseEncoder, error_response
 from wetware.serving.request import FOREVER, HttpRequest
 from wetware.serving.websocket import WebSocket, wants_websocket
-from wetware.serving.wire.records import LEFT
+from wetware.serving.wire.records import CLIENT_HALF_CLOSED
 
 if TYPE_CHECKING:
     from wetware.serving.site import Site
@@ -138,7 +138,7 @@ class HttpConnection:
             return False
         self._half_closed = True
         if active.worker is not None:
-            active.worker.send_record(LEFT, active.number)
+            active.worker.send_record(CLIENT_HALF_CLOSED, active.number)
         return True
 
     def pause_writing(self) -> None:

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.serving.core.response import InvalidResponseError
 from wetware.serving.wire.records import (
-    ANSWER,
-    BEGIN,
+    BODY_CHUNK,
+    CLIENT_DISCONNECTED,
     FAILED,
-    GONE,
+    LAST_BODY_CHUNK,
     LENGTH,
-    PART,
     REQUEST,
+    RESPONSE,
+    RESPONSE_START,
     STATUS,
-    TAKEN,
-    WHOLE,
-    WINDOW,
+    WINDOW_BYTES,
+    WINDOW_UPDATE,
 )
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ class HttpRequest:
         self.complete = False
         self.begun = False
         self._unacknowledged = 0  # body bytes sent to the application and not yet acknowledged
-        self._credit_due = 0  # response bytes not yet acknowledged to the application (`TAKEN`)
+        self._credit_due = 0  # response bytes not yet acknowledged to the application (`WINDOW_UPDATE`)
 
     # --- called by the worker
     def record(self) -> tuple[Any, ...]:
@@ -121,12 +121,12 @@ class HttpRequest:
     def handle_record(self, kind: int, content: bytes) -> bool:
         connection, answer = self.connection, self.answer
         try:
-            if kind == ANSWER or kind == BEGIN:  # noqa: PLR1714, SIM109 - faster than `in`
+            if kind == RESPONSE or kind == RESPONSE_START:  # noqa: PLR1714, SIM109 - faster than `in`
                 status, size = STATUS.unpack_from(content)
                 lines, body = content[4 : 4 + size], content[4 + size :]
                 if answer.begun:
                     raise InvalidResponseError("the application started its response twice")
-                whole = kind == ANSWER
+                whole = kind == RESPONSE
                 answer.keep = answer.keep and (self.complete or self._is_nearly_complete)
                 head = answer.encode_head(status, lines, body, connection.site.date, whole=whole)
                 connection.site.responses[status // 100] += 1
@@ -136,16 +136,16 @@ class HttpRequest:
                     return True
                 self.deadline = FOREVER
                 self._count_response_bytes(len(body))
-            elif kind == PART or kind == WHOLE:  # noqa: PLR1714, SIM109 - as above
+            elif kind == BODY_CHUNK or kind == LAST_BODY_CHUNK:  # noqa: PLR1714, SIM109 - as above
                 if not answer.begun:
                     raise InvalidResponseError("the application sent a body before starting its response")
-                last = kind == WHOLE
+                last = kind == LAST_BODY_CHUNK
                 connection.write(answer.encode_chunk(content, last=last))
                 if last:
                     connection.on_response_done(self)
                     return True
                 self._count_response_bytes(len(content))
-            elif kind == TAKEN:
+            elif kind == WINDOW_UPDATE:
                 self._unacknowledged -= LENGTH.unpack(content)[0]
                 if self.expects and not answer.begun:
                     self.expects = False
@@ -158,7 +158,7 @@ class HttpRequest:
                 return True
         except (InvalidResponseError, struct.error) as error:
             if self.worker is not None:
-                self.worker.send_record(GONE, self.number)
+                self.worker.send_record(CLIENT_DISCONNECTED, self.number)
             self.lost(
                 502,
                 str(error)
@@ -181,7 +181,7 @@ class HttpRequest:
         large backlog.
         """
         crowded = self.worker is not None and self.worker.is_backlogged
-        return crowded or len(self.body) + self._unacknowledged >= WINDOW
+        return crowded or len(self.body) + self._unacknowledged >= WINDOW_BYTES
 
     @property
     def _is_nearly_complete(self) -> bool:
@@ -198,17 +198,17 @@ class HttpRequest:
             self._unacknowledged += len(body)
             if not self.answer.begun:
                 self.deadline = self.connection.site.now + self.connection.site.settings.answer
-            self.worker.send_record(PART, self.number, body, not self.complete)
+            self.worker.send_record(BODY_CHUNK, self.number, body, not self.complete)
 
     def _count_response_bytes(self, count: int) -> None:
         self._credit_due += count
-        if self._credit_due > 2 * WINDOW:
+        if self._credit_due > 2 * WINDOW_BYTES:
             raise InvalidResponseError("the application exceeded its flow control window")
-        if self._credit_due >= WINDOW // 4 and not self.connection.slow:
+        if self._credit_due >= WINDOW_BYTES // 4 and not self.connection.slow:
             self.acknowledge()
 
     def acknowledge(self) -> None:
         """Acknowledge the response bytes that were sent, so that the application can send more."""
         if self._credit_due and self.worker is not None:
-            self.worker.send_record(TAKEN, self.number, self._credit_due)
+            self.worker.send_record(WINDOW_UPDATE, self.number, self._credit_due)
             self._credit_due = 0

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.errors import BrokenError, LocalError
 from wetware.serving.site import Site, url_of
 from wetware.wasm.limits import Limits
-from wetware.wasm.streams.outputs import Borrowed
+from wetware.wasm.streams.outputs import BorrowedOutput
 
 if TYPE_CHECKING:
     from wetware.cluster.net.addresses import Address
@@ -124,7 +124,7 @@ class Sites:
             address.close()
             raise
         outputs = leader.fiber.outputs
-        streams: Any = {"stdout": Borrowed(outputs[1]), "stderr": Borrowed(outputs[2])}
+        streams: Any = {"stdout": BorrowedOutput(outputs[1]), "stderr": BorrowedOutput(outputs[2])}
         each: SpawnPlan = {
             **plan,
             "application": address.settings.app,

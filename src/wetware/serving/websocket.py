@@ -23,18 +23,18 @@ from wetware.serving.core.response import InvalidResponseError, validate_header_
 from wetware.serving.request import FOREVER
 from wetware.serving.wire.records import (
     ACCEPT,
+    BINARY_FRAGMENT,
+    BODY_CHUNK,
     CLOSE,
     LENGTH,
-    MESSAGE,
-    MORE,
-    OPEN,
-    PART,
-    PART_BEGIN,
+    MESSAGE_OVERHEAD_BYTES,
     STATUS,
-    TAKEN,
     TEXT,
-    TEXT_BEGIN,
-    WINDOW,
+    TEXT_FRAGMENT,
+    WEBSOCKET_MESSAGE,
+    WEBSOCKET_OPEN,
+    WINDOW_BYTES,
+    WINDOW_UPDATE,
 )
 
 if TYPE_CHECKING:
@@ -60,9 +60,9 @@ _HANDSHAKE_HEADERS: Final = re.compile(
 """The handshake headers that the node sets itself."""
 _MESSAGE_KINDS: Final = {
     TEXT: (True, True),
-    TEXT_BEGIN: (True, False),
-    PART: (False, True),
-    PART_BEGIN: (False, False),
+    TEXT_FRAGMENT: (True, False),
+    BODY_CHUNK: (False, True),
+    BINARY_FRAGMENT: (False, False),
 }
 """The record kinds that carry message data, each with (is text, is the end of the message)."""
 
@@ -112,7 +112,7 @@ class WebSocket:
         self._fragments: list[Any] = []
         self._length = 0  # the total length of `_fragments`
         self._unacknowledged = 0  # message data sent to the application and not yet acknowledged
-        self._credit_due = 0  # outgoing bytes not yet acknowledged to the application (`TAKEN`)
+        self._credit_due = 0  # outgoing bytes not yet acknowledged to the application (`WINDOW_UPDATE`)
         self._pinged = False
         self.open = False
         self.worker: Worker | None = None
@@ -142,7 +142,7 @@ class WebSocket:
     # --- called by the worker
     def record(self) -> tuple[Any, ...]:
         scheme = "wss" if self._connection.site.scheme == "https" else "ws"
-        return (OPEN, self.number, *self._fields, scheme, self._subprotocols())
+        return (WEBSOCKET_OPEN, self.number, *self._fields, scheme, self._subprotocols())
 
     def _subprotocols(self) -> list[str]:
         asked = [value for name, value in self._fields[4] if name == b"sec-websocket-protocol"]
@@ -160,16 +160,16 @@ class WebSocket:
                     )
                     self._connection.write(self._protocol.send(event))
                     self._credit_due += len(content)
-                    if self._credit_due > 2 * WINDOW:
+                    if self._credit_due > 2 * WINDOW_BYTES:
                         raise InvalidResponseError("the application exceeded its flow control window")
-                    if self._credit_due >= WINDOW // 4 and not self._connection.slow:
+                    if self._credit_due >= WINDOW_BYTES // 4 and not self._connection.slow:
                         self.acknowledge()
             elif kind == ACCEPT and self._early_data is not None:
                 self._accept(content)
             elif kind == CLOSE:
                 self._close(LENGTH.unpack_from(content)[0], content[4:].decode())
                 return True
-            elif kind == TAKEN:
+            elif kind == WINDOW_UPDATE:
                 self._unacknowledged -= LENGTH.unpack(content)[0]
                 self.update_flow_control()
         except (InvalidResponseError, ProtocolError, ValueError, struct.error):
@@ -255,8 +255,8 @@ class WebSocket:
                 message = joined(self._fragments)
                 self._fragments, self._length = [], 0
                 if self.worker is not None and self.open:
-                    self._unacknowledged += len(message) + MESSAGE
-                    self.worker.send_record(MORE, self.number, message)
+                    self._unacknowledged += len(message) + MESSAGE_OVERHEAD_BYTES
+                    self.worker.send_record(WEBSOCKET_MESSAGE, self.number, message)
         elif isinstance(event, Ping):
             if self.open:
                 self._connection.write(self._protocol.send(event.response()))
@@ -288,7 +288,7 @@ class WebSocket:
         """Whether the node should pause reading from the client."""
         crowded = self.worker is not None and self.worker.is_backlogged
         waiting = self._unacknowledged + len(self._early_data or b"")
-        return crowded or waiting >= WINDOW or self._connection.slow
+        return crowded or waiting >= WINDOW_BYTES or self._connection.slow
 
     def update_flow_control(self) -> None:
         """Apply backpressure: pause reading while too much data is queued in either direction."""
@@ -298,7 +298,7 @@ class WebSocket:
         """Let the application send more, now that the client has read enough."""
         self.update_flow_control()
         if self._credit_due and self.worker is not None:
-            self.worker.send_record(TAKEN, self.number, self._credit_due)
+            self.worker.send_record(WINDOW_UPDATE, self.number, self._credit_due)
             self._credit_due = 0
 
     def disconnected(self) -> None:

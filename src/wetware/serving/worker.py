@@ -6,7 +6,7 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.serving.core.dispatcher import WorkerSlot
-from wetware.serving.wire.records import GONE, HEADER, READY, STOP, to_program
+from wetware.serving.wire.records import CLIENT_DISCONNECTED, HEADER, READY, STOP, encode_record
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -78,7 +78,7 @@ class Worker(WorkerSlot):
             self._count = number = (self._count + 1) & 0xFFFFFFFF
             each.worker, each.number = self, number
             self.asked[number] = each
-            records.append(to_program(each.record()))
+            records.append(encode_record(each.record()))
         self.since = self._site.now
         self._batch_size, self._batch_sent_at = len(records), perf_counter()
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
@@ -91,7 +91,7 @@ class Worker(WorkerSlot):
         if not self.busy:  # until the process has read the record
             self.busy = True
             self.since = self._site.now
-        self._channel.feed(to_program((kind, *rest)))
+        self._channel.feed(encode_record((kind, *rest)))
 
     def forget(self, asked: PendingRequest, *why: int | str) -> None:
         """Cancel a request whose client has disconnected.
@@ -100,7 +100,7 @@ class Worker(WorkerSlot):
         """
         if self.asked.pop(asked.number, None) is not None:
             self.open -= 1
-            self.send_record(GONE, asked.number, *why)
+            self.send_record(CLIENT_DISCONNECTED, asked.number, *why)
             self._site.on_response_done(self)
 
     def stop(self) -> None:

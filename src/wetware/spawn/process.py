@@ -197,7 +197,7 @@ class ProcessHandle:
     ) -> tuple[int, bytes, bool]:
         """Read the output that the node retains, from `offset` on, without consuming it.
 
-        See `Capture.look`.
+        See `Capture.peek`.
 
         Raises:
             RemoteError: The node retains no output of this process.

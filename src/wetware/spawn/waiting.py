@@ -42,7 +42,7 @@ async def time_limit(seconds: float, given: Iterable[object]) -> AsyncIterator[a
             return
 
         def check_deadline() -> None:
-            if left := deadline.left():
+            if left := deadline.seconds_left():
                 timers.append(loop.call_later(left, check_deadline))
             else:
                 limit.reschedule(loop.time())

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.process.reasons import ExitReason
-    from wetware.wasm.gathered_output import BufferedGuestOutput
+    from wetware.wasm.buffered_output import BufferedGuestOutput
     from wetware.wasm.limits import Limits
     from wetware.wasm.program import Program
     from wetware.wasm.stacks import StackUsage
@@ -103,7 +103,7 @@ class Caller(Waker, Protocol):
     def has_files(self) -> bool:
         """Whether the process was granted a directory."""
 
-    def take_memory(self, more: int) -> bool:
+    def charge_memory(self, more: int) -> bool:
         """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
 
     def is_stream(self, descriptor: int) -> bool:
@@ -112,16 +112,16 @@ class Caller(Waker, Protocol):
     def open_channel(self, descriptor: int) -> bool:
         """Connect the deferred channel if `descriptor` refers to it. Return True if it did."""
 
-    def pend(self) -> None:
+    def mark_pending(self) -> None:
         """Mark the host call that was just recorded as pending."""
 
-    def answer(self, errno: int) -> None:
+    def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno."""
 
     def count_short_write(self) -> None:
         """Count a short write. After several short writes, the guest starts buffering its output."""
 
-    def interrupted(self) -> bool:
+    def interrupt_if_requested(self) -> bool:
         """Interrupt the guest if its stdin is readable or at EOF.
 
         Return True if the guest was interrupted.
@@ -140,7 +140,7 @@ class Caller(Waker, Protocol):
         have run.
         """
 
-    def moves_to_loop(self) -> bool:
+    def should_move_to_loop(self) -> bool:
         """Return whether the process should yield now, so that it can continue on the event loop's thread."""
 
 

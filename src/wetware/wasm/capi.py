@@ -5,8 +5,9 @@ Invariants:
 1. Only `wasm/` imports this module, and only this module touches the shared library.
 2. Every pointer is a plain integer address (0 is null). An out-pointer is the address of a buffer that the
    caller keeps alive. Code that registers a callback keeps it alive for the engine's lifetime.
-3. `_quick` functions hold the GIL: they take well under a microsecond and make no callbacks, so releasing it
-   would cost more than the call. `_long` functions release it: they run guest code, compile, or free.
+3. `_bind_holding_gil` functions hold the GIL: they take well under a microsecond and make no callbacks, so
+   releasing it would cost more than the call. `_bind_releasing_gil` functions release it: they run guest
+   code, compile, or free.
 4. The library is loaded from the `wasmtime` wheel without importing that package, whose wrappers take 20 ms
    to import and do not cover the async API. The struct layouts below are those of one major version, so the
    version is pinned, and checked at load time.
@@ -64,204 +65,242 @@ _ptr = ctypes.c_size_t
 _int = ctypes.c_int64
 
 
-def _quick(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
+def _bind_holding_gil(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
     function = getattr(_library_holding_gil, name)
     function.restype, function.argtypes = result, arguments
     return function  # type: ignore[no-any-return]  # ctypes functions are untyped
 
 
-def _long(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
+def _bind_releasing_gil(name: str, result: type | None, *arguments: type) -> Callable[..., int]:
     function = getattr(_library_releasing_gil, name)
     function.restype, function.argtypes = result, arguments
     return function  # type: ignore[no-any-return]  # ctypes functions are untyped
 
 
 # --- configuration and engine ---
-config_new = _quick("wasm_config_new", _ptr)
-config_epoch_interruption = _quick("wasmtime_config_epoch_interruption_set", None, _ptr, ctypes.c_bool)
-config_max_wasm_stack = _quick("wasmtime_config_max_wasm_stack_set", None, _ptr, _ptr)
-config_async_stack_size = _quick("wasmtime_config_async_stack_size_set", None, _ptr, _ptr)
-config_memory_reservation = _quick("wasmtime_config_memory_reservation_set", None, _ptr, ctypes.c_uint64)
-config_memory_guard_size = _quick("wasmtime_config_memory_guard_size_set", None, _ptr, ctypes.c_uint64)
-config_signals_based_traps = _quick("wasmtime_config_signals_based_traps_set", None, _ptr, ctypes.c_bool)
-config_wasm_threads = _quick("wasmtime_config_wasm_threads_set", None, _ptr, ctypes.c_bool)
-config_wasm_gc = _quick("wasmtime_config_wasm_gc_set", None, _ptr, ctypes.c_bool)
-config_concurrency_support = _quick("wasmtime_config_concurrency_support_set", None, _ptr, ctypes.c_bool)
-config_parallel_compilation = _quick("wasmtime_config_parallel_compilation_set", None, _ptr, ctypes.c_bool)
-config_target = _quick("wasmtime_config_target_set", _ptr, _ptr, ctypes.c_char_p)
-config_processor_feature = _quick("wasmtime_config_cranelift_flag_enable", None, _ptr, ctypes.c_char_p)
-config_memory_creator = _quick("wasmtime_config_host_memory_creator_set", None, _ptr, _ptr)
-config_stack_creator = _quick("wasmtime_config_host_stack_creator_set", None, _ptr, _ptr)
-engine_new = _quick("wasm_engine_new_with_config", _ptr, _ptr)
-engine_delete = _long("wasm_engine_delete", None, _ptr)
-engine_increment_epoch = _quick("wasmtime_engine_increment_epoch", None, _ptr)
+config_new = _bind_holding_gil("wasm_config_new", _ptr)
+config_epoch_interruption = _bind_holding_gil(
+    "wasmtime_config_epoch_interruption_set", None, _ptr, ctypes.c_bool
+)
+config_max_wasm_stack = _bind_holding_gil("wasmtime_config_max_wasm_stack_set", None, _ptr, _ptr)
+config_async_stack_size = _bind_holding_gil("wasmtime_config_async_stack_size_set", None, _ptr, _ptr)
+config_memory_reservation = _bind_holding_gil(
+    "wasmtime_config_memory_reservation_set", None, _ptr, ctypes.c_uint64
+)
+config_memory_guard_size = _bind_holding_gil(
+    "wasmtime_config_memory_guard_size_set", None, _ptr, ctypes.c_uint64
+)
+config_signals_based_traps = _bind_holding_gil(
+    "wasmtime_config_signals_based_traps_set", None, _ptr, ctypes.c_bool
+)
+config_wasm_threads = _bind_holding_gil("wasmtime_config_wasm_threads_set", None, _ptr, ctypes.c_bool)
+config_wasm_gc = _bind_holding_gil("wasmtime_config_wasm_gc_set", None, _ptr, ctypes.c_bool)
+config_concurrency_support = _bind_holding_gil(
+    "wasmtime_config_concurrency_support_set", None, _ptr, ctypes.c_bool
+)
+config_parallel_compilation = _bind_holding_gil(
+    "wasmtime_config_parallel_compilation_set", None, _ptr, ctypes.c_bool
+)
+config_target = _bind_holding_gil("wasmtime_config_target_set", _ptr, _ptr, ctypes.c_char_p)
+config_processor_feature = _bind_holding_gil(
+    "wasmtime_config_cranelift_flag_enable", None, _ptr, ctypes.c_char_p
+)
+config_memory_creator = _bind_holding_gil("wasmtime_config_host_memory_creator_set", None, _ptr, _ptr)
+config_stack_creator = _bind_holding_gil("wasmtime_config_host_stack_creator_set", None, _ptr, _ptr)
+engine_new = _bind_holding_gil("wasm_engine_new_with_config", _ptr, _ptr)
+engine_delete = _bind_releasing_gil("wasm_engine_delete", None, _ptr)
+engine_increment_epoch = _bind_holding_gil("wasmtime_engine_increment_epoch", None, _ptr)
 
 # --- modules ---
-wat2wasm = _long("wasmtime_wat2wasm", _ptr, ctypes.c_char_p, _ptr, _ptr)
-module_new = _long("wasmtime_module_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
-module_delete = _long("wasmtime_module_delete", None, _ptr)
-module_serialize = _long("wasmtime_module_serialize", _ptr, _ptr, _ptr)
-module_deserialize = _long("wasmtime_module_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
-module_deserialize_file = _long("wasmtime_module_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr)
-byte_vec_new = _quick("wasm_byte_vec_new", None, _ptr, _ptr, ctypes.c_char_p)
-byte_vec_delete = _quick("wasm_byte_vec_delete", None, _ptr)
+wat2wasm = _bind_releasing_gil("wasmtime_wat2wasm", _ptr, ctypes.c_char_p, _ptr, _ptr)
+module_new = _bind_releasing_gil("wasmtime_module_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
+module_delete = _bind_releasing_gil("wasmtime_module_delete", None, _ptr)
+module_serialize = _bind_releasing_gil("wasmtime_module_serialize", _ptr, _ptr, _ptr)
+module_deserialize = _bind_releasing_gil(
+    "wasmtime_module_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
+)
+module_deserialize_file = _bind_releasing_gil(
+    "wasmtime_module_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr
+)
+byte_vec_new = _bind_holding_gil("wasm_byte_vec_new", None, _ptr, _ptr, ctypes.c_char_p)
+byte_vec_delete = _bind_holding_gil("wasm_byte_vec_delete", None, _ptr)
 
 # --- types ---
-valtype_new = _quick("wasm_valtype_new", _ptr, ctypes.c_uint8)
-valtype_vec_new = _quick("wasm_valtype_vec_new", None, _ptr, _ptr, _ptr)
-functype_new = _quick("wasm_functype_new", _ptr, _ptr, _ptr)
-functype_delete = _quick("wasm_functype_delete", None, _ptr)
+valtype_new = _bind_holding_gil("wasm_valtype_new", _ptr, ctypes.c_uint8)
+valtype_vec_new = _bind_holding_gil("wasm_valtype_vec_new", None, _ptr, _ptr, _ptr)
+functype_new = _bind_holding_gil("wasm_functype_new", _ptr, _ptr, _ptr)
+functype_delete = _bind_holding_gil("wasm_functype_delete", None, _ptr)
 
 # --- linker ---
-linker_new = _quick("wasmtime_linker_new", _ptr, _ptr)
-linker_clone = _quick("wasmtime_linker_clone", _ptr, _ptr)
-linker_delete = _quick("wasmtime_linker_delete", None, _ptr)
-linker_allow_shadowing = _quick("wasmtime_linker_allow_shadowing", None, _ptr, ctypes.c_bool)
-linker_define_wasi = _quick("wasmtime_linker_define_wasi", _ptr, _ptr)
-linker_define = _quick(
+linker_new = _bind_holding_gil("wasmtime_linker_new", _ptr, _ptr)
+linker_clone = _bind_holding_gil("wasmtime_linker_clone", _ptr, _ptr)
+linker_delete = _bind_holding_gil("wasmtime_linker_delete", None, _ptr)
+linker_allow_shadowing = _bind_holding_gil("wasmtime_linker_allow_shadowing", None, _ptr, ctypes.c_bool)
+linker_define_wasi = _bind_holding_gil("wasmtime_linker_define_wasi", _ptr, _ptr)
+linker_define = _bind_holding_gil(
     "wasmtime_linker_define", _ptr, _ptr, _ptr, ctypes.c_char_p, _ptr, ctypes.c_char_p, _ptr, _ptr
 )
-linker_define_async_func = _quick(
+linker_define_async_func = _bind_holding_gil(
     "wasmtime_linker_define_async_func",
     _ptr,
     *(_ptr, ctypes.c_char_p, _ptr, ctypes.c_char_p, _ptr),  # linker, module, its length, name, its length
     *(_ptr, _ptr, _ptr, _ptr),  # type, callback, its environment, finalizer
 )
-linker_instantiate_pre = _quick("wasmtime_linker_instantiate_pre", _ptr, _ptr, _ptr, _ptr)
-linker_instantiate_async = _quick(
+linker_instantiate_pre = _bind_holding_gil("wasmtime_linker_instantiate_pre", _ptr, _ptr, _ptr, _ptr)
+linker_instantiate_async = _bind_holding_gil(
     "wasmtime_linker_instantiate_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
-instance_pre_delete = _quick("wasmtime_instance_pre_delete", None, _ptr)
-instance_pre_instantiate = _quick("wasmtime_instance_pre_instantiate", _ptr, _ptr, _ptr, _ptr, _ptr)
-instance_pre_instantiate_async = _quick(
+instance_pre_delete = _bind_holding_gil("wasmtime_instance_pre_delete", None, _ptr)
+instance_pre_instantiate = _bind_holding_gil(
+    "wasmtime_instance_pre_instantiate", _ptr, _ptr, _ptr, _ptr, _ptr
+)
+instance_pre_instantiate_async = _bind_holding_gil(
     "wasmtime_instance_pre_instantiate_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
-instance_export_get = _quick(
+instance_export_get = _bind_holding_gil(
     "wasmtime_instance_export_get", ctypes.c_bool, _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
 )
 
 # --- stores ---
-store_new = _quick("wasmtime_store_new", _ptr, _ptr, _ptr, _ptr)
-store_delete = _long("wasmtime_store_delete", None, _ptr)
-store_context = _quick("wasmtime_store_context", _ptr, _ptr)
-store_limiter = _quick("wasmtime_store_limiter", None, _ptr, _int, _int, _int, _int, _int)
-context_set_epoch_deadline = _quick("wasmtime_context_set_epoch_deadline", None, _ptr, ctypes.c_uint64)
+store_new = _bind_holding_gil("wasmtime_store_new", _ptr, _ptr, _ptr, _ptr)
+store_delete = _bind_releasing_gil("wasmtime_store_delete", None, _ptr)
+store_context = _bind_holding_gil("wasmtime_store_context", _ptr, _ptr)
+store_limiter = _bind_holding_gil("wasmtime_store_limiter", None, _ptr, _int, _int, _int, _int, _int)
+context_set_epoch_deadline = _bind_holding_gil(
+    "wasmtime_context_set_epoch_deadline", None, _ptr, ctypes.c_uint64
+)
 # The header declares an error result, but the function returns nothing. Reading a result would mistake the
 # register's leftover content for an error.
-context_epoch_yield_and_update = _quick(
+context_epoch_yield_and_update = _bind_holding_gil(
     "wasmtime_context_epoch_deadline_async_yield_and_update", None, _ptr, ctypes.c_uint64
 )
-context_set_wasi = _quick("wasmtime_context_set_wasi", _ptr, _ptr, _ptr)
+context_set_wasi = _bind_holding_gil("wasmtime_context_set_wasi", _ptr, _ptr, _ptr)
 
 # --- wasmtime's own WASI ---
-wasi_config_new = _quick("wasi_config_new", _ptr)
-wasi_config_delete = _quick("wasi_config_delete", None, _ptr)
-wasi_config_set_argv = _quick("wasi_config_set_argv", ctypes.c_bool, _ptr, _ptr, _ptr)
-wasi_config_set_env = _quick("wasi_config_set_env", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr)
-wasi_config_preopen_dir = _long(  # may block on an unresponsive mount
+wasi_config_new = _bind_holding_gil("wasi_config_new", _ptr)
+wasi_config_delete = _bind_holding_gil("wasi_config_delete", None, _ptr)
+wasi_config_set_argv = _bind_holding_gil("wasi_config_set_argv", ctypes.c_bool, _ptr, _ptr, _ptr)
+wasi_config_set_env = _bind_holding_gil("wasi_config_set_env", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr)
+wasi_config_preopen_dir = _bind_releasing_gil(  # may block on an unresponsive mount
     "wasi_config_preopen_dir", ctypes.c_bool, _ptr, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_bool
 )
 
 # --- calls ---
-func_call_unchecked = _long("wasmtime_func_call_unchecked", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
-func_call_async = _quick("wasmtime_func_call_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
-call_future_poll = _long("wasmtime_call_future_poll", ctypes.c_bool, _ptr)
-call_future_delete = _long("wasmtime_call_future_delete", None, _ptr)
-caller_export_get = _quick("wasmtime_caller_export_get", ctypes.c_bool, _ptr, ctypes.c_char_p, _ptr, _ptr)
-caller_context = _quick("wasmtime_caller_context", _ptr, _ptr)
-memory_data = _quick("wasmtime_memory_data", _ptr, _ptr, _ptr)
-memory_data_size = _quick("wasmtime_memory_data_size", _ptr, _ptr, _ptr)
-memory_grow = _quick("wasmtime_memory_grow", _ptr, _ptr, _ptr, ctypes.c_uint64, _ptr)
-global_get = _quick("wasmtime_global_get", None, _ptr, _ptr, _ptr)
+func_call_unchecked = _bind_releasing_gil("wasmtime_func_call_unchecked", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr)
+func_call_async = _bind_holding_gil(
+    "wasmtime_func_call_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
+)
+call_future_poll = _bind_releasing_gil("wasmtime_call_future_poll", ctypes.c_bool, _ptr)
+call_future_delete = _bind_releasing_gil("wasmtime_call_future_delete", None, _ptr)
+caller_export_get = _bind_holding_gil(
+    "wasmtime_caller_export_get", ctypes.c_bool, _ptr, ctypes.c_char_p, _ptr, _ptr
+)
+caller_context = _bind_holding_gil("wasmtime_caller_context", _ptr, _ptr)
+memory_data = _bind_holding_gil("wasmtime_memory_data", _ptr, _ptr, _ptr)
+memory_data_size = _bind_holding_gil("wasmtime_memory_data_size", _ptr, _ptr, _ptr)
+memory_grow = _bind_holding_gil("wasmtime_memory_grow", _ptr, _ptr, _ptr, ctypes.c_uint64, _ptr)
+global_get = _bind_holding_gil("wasmtime_global_get", None, _ptr, _ptr, _ptr)
 
 # --- components ---
-component_new = _long("wasmtime_component_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
-component_delete = _long("wasmtime_component_delete", None, _ptr)
-component_serialize = _long("wasmtime_component_serialize", _ptr, _ptr, _ptr)
-component_deserialize = _long("wasmtime_component_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
-component_deserialize_file = _long("wasmtime_component_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr)
-component_type = _quick("wasmtime_component_type", _ptr, _ptr)
-component_type_delete = _quick("wasmtime_component_type_delete", None, _ptr)
-component_type_import_count = _quick("wasmtime_component_type_import_count", _ptr, _ptr, _ptr)
-component_type_import_nth = _quick(
+component_new = _bind_releasing_gil("wasmtime_component_new", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr)
+component_delete = _bind_releasing_gil("wasmtime_component_delete", None, _ptr)
+component_serialize = _bind_releasing_gil("wasmtime_component_serialize", _ptr, _ptr, _ptr)
+component_deserialize = _bind_releasing_gil(
+    "wasmtime_component_deserialize", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
+)
+component_deserialize_file = _bind_releasing_gil(
+    "wasmtime_component_deserialize_file", _ptr, _ptr, ctypes.c_char_p, _ptr
+)
+component_type = _bind_holding_gil("wasmtime_component_type", _ptr, _ptr)
+component_type_delete = _bind_holding_gil("wasmtime_component_type_delete", None, _ptr)
+component_type_import_count = _bind_holding_gil("wasmtime_component_type_import_count", _ptr, _ptr, _ptr)
+component_type_import_nth = _bind_holding_gil(
     "wasmtime_component_type_import_nth", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
-component_extern_type = _quick("wasmtime_component_extern_type", None, _ptr, _ptr)
-component_extern_delete = _quick("wasmtime_component_extern_delete", None, _ptr)
-component_item_delete = _quick("wasmtime_component_item_delete", None, _ptr)
-component_instance_type_export_count = _quick(
+component_extern_type = _bind_holding_gil("wasmtime_component_extern_type", None, _ptr, _ptr)
+component_extern_delete = _bind_holding_gil("wasmtime_component_extern_delete", None, _ptr)
+component_item_delete = _bind_holding_gil("wasmtime_component_item_delete", None, _ptr)
+component_instance_type_export_count = _bind_holding_gil(
     "wasmtime_component_instance_type_export_count", _ptr, _ptr, _ptr
 )
-component_instance_type_export_nth = _quick(
+component_instance_type_export_nth = _bind_holding_gil(
     "wasmtime_component_instance_type_export_nth", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
-component_linker_new = _quick("wasmtime_component_linker_new", _ptr, _ptr)
-component_linker_delete = _quick("wasmtime_component_linker_delete", None, _ptr)
-component_linker_allow_shadowing = _quick(
+component_linker_new = _bind_holding_gil("wasmtime_component_linker_new", _ptr, _ptr)
+component_linker_delete = _bind_holding_gil("wasmtime_component_linker_delete", None, _ptr)
+component_linker_allow_shadowing = _bind_holding_gil(
     "wasmtime_component_linker_allow_shadowing", None, _ptr, ctypes.c_bool
 )
-component_linker_add_wasip2 = _quick("wasmtime_component_linker_add_wasip2_async", _ptr, _ptr)
-component_linker_root = _quick("wasmtime_component_linker_root", _ptr, _ptr)
-component_linker_instantiate_async = _quick(
+component_linker_add_wasip2 = _bind_holding_gil("wasmtime_component_linker_add_wasip2_async", _ptr, _ptr)
+component_linker_root = _bind_holding_gil("wasmtime_component_linker_root", _ptr, _ptr)
+component_linker_instantiate_async = _bind_holding_gil(
     "wasmtime_component_linker_instantiate_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
-component_linker_instance_delete = _quick("wasmtime_component_linker_instance_delete", None, _ptr)
-component_linker_instance_add_instance = _quick(
+component_linker_instance_delete = _bind_holding_gil("wasmtime_component_linker_instance_delete", None, _ptr)
+component_linker_instance_add_instance = _bind_holding_gil(
     "wasmtime_component_linker_instance_add_instance", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
 )
-component_linker_instance_add_module = _quick(
+component_linker_instance_add_module = _bind_holding_gil(
     "wasmtime_component_linker_instance_add_module", _ptr, _ptr, ctypes.c_char_p, _ptr, _ptr
 )
-component_linker_instance_add_func = _quick(
+component_linker_instance_add_func = _bind_holding_gil(
     "wasmtime_component_linker_instance_add_func",
     *(_ptr, _ptr, ctypes.c_char_p, _ptr),  # result, instance, name, its length
     *(_ptr, _ptr, _ptr),  # callback, its environment, finalizer
 )
-component_linker_instance_add_func_async = _quick(
+component_linker_instance_add_func_async = _bind_holding_gil(
     "wasmtime_component_linker_instance_add_func_async",
     *(_ptr, _ptr, ctypes.c_char_p, _ptr),  # result, instance, name, its length
     *(_ptr, _ptr, _ptr),  # callback, its environment, finalizer
 )
-component_linker_instance_add_resource = _quick(
+component_linker_instance_add_resource = _bind_holding_gil(
     "wasmtime_component_linker_instance_add_resource",
     *(_ptr, _ptr, ctypes.c_char_p, _ptr, _ptr),  # result, instance, name, its length, type
     *(_ptr, _ptr, _ptr),  # destructor, its environment, finalizer
 )
-component_instance_get_export_index = _quick(
+component_instance_get_export_index = _bind_holding_gil(
     "wasmtime_component_instance_get_export_index", _ptr, _ptr, _ptr, _ptr, ctypes.c_char_p, _ptr
 )
-component_export_index_delete = _quick("wasmtime_component_export_index_delete", None, _ptr)
-component_instance_get_func = _quick(
+component_export_index_delete = _bind_holding_gil("wasmtime_component_export_index_delete", None, _ptr)
+component_instance_get_func = _bind_holding_gil(
     "wasmtime_component_instance_get_func", ctypes.c_bool, _ptr, _ptr, _ptr, _ptr
 )
-component_func_call_async = _quick(
+component_func_call_async = _bind_holding_gil(
     "wasmtime_component_func_call_async", _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr, _ptr
 )
 
 # --- values and resources of components ---
-component_vallist_new_uninit = _quick("wasmtime_component_vallist_new_uninit", None, _ptr, _ptr)
-component_valrecord_new_uninit = _quick("wasmtime_component_valrecord_new_uninit", None, _ptr, _ptr)
-component_valtuple_new_uninit = _quick("wasmtime_component_valtuple_new_uninit", None, _ptr, _ptr)
-component_valflags_new_uninit = _quick("wasmtime_component_valflags_new_uninit", None, _ptr, _ptr)
-component_val_new = _quick("wasmtime_component_val_new", _ptr, _ptr)
-component_val_delete = _quick("wasmtime_component_val_delete", None, _ptr)
-component_resource_type_new_host = _quick("wasmtime_component_resource_type_new_host", _ptr, ctypes.c_uint32)
-component_resource_type_delete = _quick("wasmtime_component_resource_type_delete", None, _ptr)
-component_resource_any_to_host = _quick("wasmtime_component_resource_any_to_host", _ptr, _ptr, _ptr, _ptr)
-component_resource_host_new = _quick(
+component_vallist_new_uninit = _bind_holding_gil("wasmtime_component_vallist_new_uninit", None, _ptr, _ptr)
+component_valrecord_new_uninit = _bind_holding_gil(
+    "wasmtime_component_valrecord_new_uninit", None, _ptr, _ptr
+)
+component_valtuple_new_uninit = _bind_holding_gil("wasmtime_component_valtuple_new_uninit", None, _ptr, _ptr)
+component_valflags_new_uninit = _bind_holding_gil("wasmtime_component_valflags_new_uninit", None, _ptr, _ptr)
+component_val_new = _bind_holding_gil("wasmtime_component_val_new", _ptr, _ptr)
+component_val_delete = _bind_holding_gil("wasmtime_component_val_delete", None, _ptr)
+component_resource_type_new_host = _bind_holding_gil(
+    "wasmtime_component_resource_type_new_host", _ptr, ctypes.c_uint32
+)
+component_resource_type_delete = _bind_holding_gil("wasmtime_component_resource_type_delete", None, _ptr)
+component_resource_any_to_host = _bind_holding_gil(
+    "wasmtime_component_resource_any_to_host", _ptr, _ptr, _ptr, _ptr
+)
+component_resource_host_new = _bind_holding_gil(
     "wasmtime_component_resource_host_new", _ptr, ctypes.c_bool, ctypes.c_uint32, ctypes.c_uint32
 )
-component_resource_host_rep = _quick("wasmtime_component_resource_host_rep", ctypes.c_uint32, _ptr)
-component_resource_host_delete = _quick("wasmtime_component_resource_host_delete", None, _ptr)
-component_resource_host_to_any = _quick("wasmtime_component_resource_host_to_any", _ptr, _ptr, _ptr, _ptr)
+component_resource_host_rep = _bind_holding_gil("wasmtime_component_resource_host_rep", ctypes.c_uint32, _ptr)
+component_resource_host_delete = _bind_holding_gil("wasmtime_component_resource_host_delete", None, _ptr)
+component_resource_host_to_any = _bind_holding_gil(
+    "wasmtime_component_resource_host_to_any", _ptr, _ptr, _ptr, _ptr
+)
 
 # --- errors and traps ---
-error_message = _quick("wasmtime_error_message", None, _ptr, _ptr)
-error_new = _quick("wasmtime_error_new", _ptr, _ptr)
-error_delete = _quick("wasmtime_error_delete", None, _ptr)
-trap_message = _quick("wasm_trap_message", None, _ptr, _ptr)
-trap_code = _quick("wasmtime_trap_code", ctypes.c_bool, _ptr, _ptr)
-trap_delete = _quick("wasm_trap_delete", None, _ptr)
+error_message = _bind_holding_gil("wasmtime_error_message", None, _ptr, _ptr)
+error_new = _bind_holding_gil("wasmtime_error_new", _ptr, _ptr)
+error_delete = _bind_holding_gil("wasmtime_error_delete", None, _ptr)
+trap_message = _bind_holding_gil("wasm_trap_message", None, _ptr, _ptr)
+trap_code = _bind_holding_gil("wasmtime_trap_code", ctypes.c_bool, _ptr, _ptr)
+trap_delete = _bind_holding_gil("wasm_trap_delete", None, _ptr)
 
 # --- layouts ---
 # void callback(void *env, wasmtime_caller_t *caller,

@@ -73,7 +73,7 @@ PROCESSOR_FEATURES: Final = {
 }
 """Processor features that portable native code may use, by architecture."""
 MAX_DEFERRED_STORES: Final = 4
-"""The maximum number of stores whose deletion is deferred to `tidy`."""
+"""The maximum number of stores whose deletion is deferred to `reclaim`."""
 
 
 class InvalidModuleError(LocalError):
@@ -282,8 +282,8 @@ class Engine:
             raise InvalidModuleError(compiler_message(capi.take_error(error)))
         return out.value
 
-    def leave(self, store: int, held: object) -> None:
-        """Defer the deletion of a wasmtime store until `tidy` is called.
+    def defer_store_deletion(self, store: int, held: object) -> None:
+        """Defer the deletion of a wasmtime store until `reclaim` is called.
 
         `held` is an object that the store refers to. It is kept alive until the store is deleted.
         """
@@ -299,13 +299,13 @@ class Engine:
                 return
             capi.store_delete(store)
 
-    def tidy(self) -> None:
+    def reclaim(self) -> None:
         """Delete the stores of ended interpreters, and reset their memories for reuse."""
         for other in self._companions:
             other._delete_deferred()  # noqa: SLF001 - of this class
-            other.memories.tidy()
+            other.memories.reclaim()
 
-    def rest(self) -> None:
+    def free_pooled(self) -> None:
         """Free the memories and stacks that are pooled for reuse."""
         self._free_pools()
         for other in self._companions:
@@ -313,8 +313,8 @@ class Engine:
             other._free_pools()  # noqa: SLF001 - as above
 
     def _free_pools(self) -> None:
-        self.memories.rest()
-        self._stacks.rest()
+        self.memories.free_pooled()
+        self._stacks.free_pooled()
 
     def tick(self) -> None:
         """Advance the epoch, so that running fibers yield at their next loop iteration or function call."""

@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm import capi
-from wetware.wasm.gathered_output import BufferedGuestOutput, Watch
-from wetware.wasm.hostcall import CURRENT, PENDING, Fault
+from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
+from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, Fault
 from wetware.wasm.limits import Limits
 from wetware.wasm.slices import BLOCKED, ENDED, SPENT
 from wetware.wasm.streams.channel import Listener
@@ -82,7 +82,7 @@ class LoopCallbacks(Protocol):
 
     def call(self, fiber: Fiber, callback: Callable[[], object]) -> None: ...
     def run_callbacks(self, fiber: Fiber) -> bool: ...
-    def takes_over(self, fiber: Fiber) -> bool: ...
+    def should_take_over(self, fiber: Fiber) -> bool: ...
 
 
 class FiberScheduler(Protocol):
@@ -99,7 +99,7 @@ class FiberScheduler(Protocol):
     def wake(self, fiber: Fiber) -> None:
         """Make a waiting fiber runnable. Thread-safe."""
 
-    def cover(self, fiber: Fiber) -> Limit | None:
+    def charge_growth(self, fiber: Fiber) -> Limit | None:
         """Charge a fiber's memory growth to its node. Return the limit that it would exceed, if any."""
 
 
@@ -196,7 +196,7 @@ class Fiber:
         self.handles: Any = None  # a component's resource table
         self.network: Network | None = None  # the network that the guest's sockets reach
         self.gathered: BufferedGuestOutput | None = None
-        self.output_watch: Watch | None = None  # flushes buffered output if there are no time slices
+        self.output_watch: OutputWatcher | None = None  # flushes buffered output if there are no time slices
         self.short_writes = 0
         self.interrupt: Callable[[], None] | None = None
         self.on_rest: IdleCallback | None = None
@@ -261,7 +261,7 @@ class Fiber:
         return self.wasi is not None and bool(self.wasi.directories)
 
     @property
-    def maps(self) -> int:
+    def memory_map_count(self) -> int:
         """The number of memory maps that are charged to the process."""
         return self.program.memory_map_count_of(self)
 
@@ -280,11 +280,11 @@ class Fiber:
         """Run the `call_on_loop` callbacks if on the event loop's thread. Return True if any ran."""
         return self._loop_thread.run_callbacks(self)
 
-    def moves_to_loop(self) -> bool:
+    def should_move_to_loop(self) -> bool:
         """Return whether the fiber should yield now, so that it can continue on the event loop's thread."""
-        return self._loop_thread.takes_over(self)
+        return self._loop_thread.should_take_over(self)
 
-    def interrupted(self) -> bool:
+    def interrupt_if_requested(self) -> bool:
         """Interrupt the guest if its stdin is readable or at EOF. Return True if it was interrupted.
 
         Does nothing unless the guest has enabled interrupts. Only the main thread is interrupted.
@@ -307,11 +307,11 @@ class Fiber:
             self.threads = Threads(self, self._scheduler.clock.wake_at)
         return self.threads
 
-    def pend(self) -> None:
+    def mark_pending(self) -> None:
         """Mark the host call that was just recorded as pending."""
         self._native[_FLAG] = 0
 
-    def answer(self, errno: int) -> None:
+    def complete_call(self, errno: int) -> None:
         """Complete the pending host call with an errno. The next poll resumes the guest."""
         self.attempt = self.waiting_for = None
         if self.results:
@@ -355,7 +355,7 @@ class Fiber:
         # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
         capi.context_set_epoch_deadline(context, 1)
         capi.context_epoch_yield_and_update(context, 1)
-        capi.store_limiter(store, -1, table_cap, *program.counts)  # `take_memory` limits memories
+        capi.store_limiter(store, -1, table_cap, *program.counts)  # `charge_memory` limits memories
 
     def out_pointers(self) -> tuple[int, int]:
         """Return the addresses at which wasmtime writes the new instance and the future's error."""
@@ -366,7 +366,7 @@ class Fiber:
         budget = program.budget(self.limits.memory)
         self.max_memory = budget.memory_bytes
         table_cap = budget.table_elements
-        if program.routed(self):
+        if program.uses_router(self):
             table_cap = max(table_cap, len(ROUTED))  # its trampolines have a table of their own
         self.new_store(table_cap)
         block = self.block
@@ -380,12 +380,12 @@ class Fiber:
         begun = time.thread_time_ns()
         until = time.monotonic_ns() + SLICE_NS  # ten times cheaper to read than the thread's CPU clock
         thread = get_ident()
-        CURRENT[thread] = self  # the engine's callbacks have no other way to find their process
+        CURRENT_FIBERS[thread] = self  # the engine's callbacks have no other way to find their process
         try:
             if not self.store:
                 self._create()
             elif self.interrupt is not None:
-                self.interrupted()
+                self.interrupt_if_requested()
             threads = self.threads
             if threads is not None:
                 return threads.advance(until)
@@ -411,7 +411,7 @@ class Fiber:
                             self.woken = False
                             continue
                         return BLOCKED
-                    self.answer(errno)
+                    self.complete_call(errno)
                     if self.yield_now:
                         self.yield_now = False
                         return SPENT
@@ -425,7 +425,7 @@ class Fiber:
         finally:
             if self.gathered is not None:
                 self.gathered.take()
-            del CURRENT[thread]
+            del CURRENT_FIBERS[thread]
             self.cpu_ns += time.thread_time_ns() - begun - self.host_ns
             self.host_ns = 0
             if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
@@ -445,7 +445,9 @@ class Fiber:
             return True
         block = self.block
         phase, self._phase = self._phase, self._phase + 1
-        following = self.program.following(self, phase, block + _INSTANCE, block + _TRAP, block + _ERROR)
+        following = self.program.start_next_phase(
+            self, phase, block + _INSTANCE, block + _TRAP, block + _ERROR
+        )
         if following is None:
             self.reason = self.program.outcome(self)
             return True
@@ -485,12 +487,12 @@ class Fiber:
         if self.store:
             abnormal = isinstance(reason, Trapped) or (isinstance(reason, Exited) and reason.code)
             if abnormal:
-                reason = self.program.final(self, reason)
+                reason = self.program.abnormal_exit_reason(self, reason)
             ready = self.program.guest_instance_ready(self, self._phase)
             if ready and abnormal and isinstance(reason, Trapped | Exited):
-                reason = self._blame_limit(reason)
+                reason = self._exit_reason_from_limit(reason)
             if later:
-                self.program.engine.leave(self.store, self._native)
+                self.program.engine.defer_store_deletion(self.store, self._native)
             else:
                 capi.store_delete(self.store)
             self.store = 0
@@ -512,30 +514,31 @@ class Fiber:
         return reason
 
     # --- memory accounting ---
-    def take_memory(self, more: int) -> bool:
+    def charge_memory(self, more: int) -> bool:
         """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
         if self.memory_bytes + more > self.max_memory:
             self.refused_memory = True
             return False
         self.memory_bytes += more
-        # A prestarted fiber's memory (`host/ahead.py`) is charged to the node only once a process adopts it.
-        over = None if self.owner is None else self._scheduler.cover(self)
+        # A prestarted fiber's memory (`host/prestarted.py`) is charged to the node only once a process adopts
+        # it.
+        over = None if self.owner is None else self._scheduler.charge_growth(self)
         if over is not None:
             self.memory_bytes -= more
             self.over = over
         return over is None
 
-    def held(self) -> int:
+    def private_memory_bytes(self) -> int:
         """Return the process's private memory in bytes, excluding unmodified pages of the shared image."""
         return self.memory_bytes - self.unchanged
 
-    def recount(self) -> Limit | None:
+    def recount_dirty_pages(self) -> Limit | None:
         """Recount the dirty pages of the image. Return the memory limit that is now exceeded, if any."""
         self.recount_at = self.cpu_ns + RECOUNT_NS
-        self.unchanged = self.program.engine.memories.unchanged(self)
-        return None if self.owner is None else self._scheduler.cover(self)
+        self.unchanged = self.program.engine.memories.unmodified_bytes(self)
+        return None if self.owner is None else self._scheduler.charge_growth(self)
 
-    def _blame_limit(self, reason: Trapped | Exited) -> ExitReason:
+    def _exit_reason_from_limit(self, reason: Trapped | Exited) -> ExitReason:
         """Return the limit that caused an abnormal exit by refusing a request, or else `reason`."""
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:

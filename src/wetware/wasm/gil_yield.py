@@ -81,9 +81,9 @@ class GilYield:
 
     def _schedule_check(self, seconds: float) -> None:
         self._checked_at, self._cpu_at_check = self._now(), self._worked()
-        self.handle = self._loop.call_later(seconds, self.look)
+        self.handle = self._loop.call_later(seconds, self.check)
 
-    def look(self) -> None:
+    def check(self) -> None:
         """Pause the loop if it has been busy since the last check."""
         if not self._wanted():
             self._watching = False

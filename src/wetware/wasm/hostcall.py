@@ -29,9 +29,9 @@ from wetware.wasm import capi
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["CURRENT", "Fault", "HostFunction", "raising", "read_memory", "write_memory"]
+__all__ = ["CURRENT_FIBERS", "Fault", "HostFunction", "read_memory", "reraising_attempt", "write_memory"]
 
-CURRENT: Final[dict[int, Caller]] = {}
+CURRENT_FIBERS: Final[dict[int, Caller]] = {}
 """The fiber that each thread is polling, by thread id.
 
 One linker's callbacks serve every process, so a callback finds its process by the thread that it runs on.
@@ -50,7 +50,7 @@ class Fault(Exception):  # noqa: N818 - control flow, internal to this package
     """The guest passed an address outside its memory."""
 
 
-def raising(fault: BaseException) -> Callable[..., int | None]:
+def reraising_attempt(fault: BaseException) -> Callable[..., int | None]:
     """Return a host call implementation that re-raises `fault`, an exception caught in a callback.
 
     The callback cannot raise the exception itself, because exceptions must not unwind through the engine.
@@ -113,7 +113,7 @@ class HostFunction:
     def _make_callback(self, *, inline: bool) -> Callable[[int, int, int, int, int, int, int, int], None]:
         attempt, unpack, size, returns = self.attempt, self._layout.unpack, self._size, self.returns
         memmove, string_at = ctypes.memmove, ctypes.string_at
-        current, ident = CURRENT, get_ident
+        current, ident = CURRENT_FIBERS, get_ident
         caller_context, export_get = capi.caller_context, capi.caller_export_get
         memory_data, memory_size = capi.memory_data, capi.memory_data_size
         memory_kind = capi.EXTERN_MEMORY
@@ -133,7 +133,7 @@ class HostFunction:
                 # This must come first: if the callback failed without a continuation, wasmtime would abort
                 # the node.
                 memmove(continuation, caller.continuation, 24)
-                caller.pend()
+                caller.mark_pending()
                 if caller.gathered is not None:
                     caller.gathered.stop()
                 caller.arguments = unpack(string_at(arguments, size))
@@ -154,9 +154,9 @@ class HostFunction:
                     errno = attempt(caller, *caller.arguments)
                     # Leave EAGAIN to the scheduler, so that a guest that polls in a loop lets others run.
                     if errno is not None and errno != EAGAIN:
-                        caller.answer(errno)
+                        caller.complete_call(errno)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it again, off this stack
-                current[ident()].attempt = raising(error)
+                current[ident()].attempt = reraising_attempt(error)
 
         return callback
 

@@ -7,7 +7,7 @@ image has been copied over its dirty pages.
 Invariants:
 
 1. A process sees the image followed by zeros, and nothing from the memory's previous process.
-2. A memory is reset after its process's exit has been reported (`tidy`), or at the latest before reuse. If
+2. A memory is reset after its process's exit has been reported (`reclaim`), or at the latest before reuse. If
    `MAX_POOLED_MEMORIES` or more are in use, none is pooled. A pooled memory has at most `MAX_RESIDENT_BYTES`
    of private pages.
 3. The engine requests three kinds of memories, which `is_guest_memory` distinguishes by their initial size.
@@ -15,7 +15,7 @@ Invariants:
    starts as zeros. So does the engine's exception heap, which a store with native modules gets with size 0.
    That heap grows on demand, counts towards the memory limit, and holds no state between calls.
 4. A process is initially charged `ESTIMATED_DIRTY_BYTES` of its image, and later the bytes that it has
-   actually dirtied (`Fiber.recount`). The rest is shared by all processes.
+   actually dirtied (`Fiber.recount_dirty_pages`). The rest is shared by all processes.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ import os
 from collections import deque
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
-from wetware.wasm.memories import READ_WRITE, Memories, Memory, OutOfAddressesError, protect, unmap
-from wetware.wasm.memory_image import MemoryImage, Part, differences, joined, reserve
-from wetware.wasm.written_pages import PAGE, WRITTEN, WrittenPages, regions
+from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE, DirtyPageScanner, regions
+from wetware.wasm.memories import READ_WRITE, Memories, Memory, OutOfAddressSpaceError, protect, unmap
+from wetware.wasm.memory_image import MemoryImage, Part, differences, merge_parts, reserve
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -48,7 +48,7 @@ MAX_AUXILIARY_BYTES: Final = 1 << 20
 ADDRESS_SPACE_BYTES: Final = 1 << 32
 """The size of an interpreter's 32-bit address space."""
 MAX_DEFERRED_RESETS: Final = 4
-"""The maximum number of memories whose reset is deferred to `tidy`."""
+"""The maximum number of memories whose reset is deferred to `reclaim`."""
 GROWTH_STEP_BYTES: Final = 16 << 20
 """The granularity with which a growing memory is made accessible."""
 
@@ -110,7 +110,7 @@ class MemoryCopy:
         self._latest, self._size = memory.latest, memory.size
         # Read this now: a later copy may finish its image first, and that would include later writes.
         self._before = memory.latest.image
-        written = list(joined(memory.written(WRITTEN)))
+        written = list(merge_parts(memory.dirty_pages(DIRTY_PAGE_SCANNER)))
         # Use huge pages if available: a fault per small page would take longer than the copy itself.
         self._content = mmap.mmap(
             -1, max(sum(part.size for part in written), PAGE), mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS
@@ -128,7 +128,7 @@ class MemoryCopy:
 
     def image(self) -> MemoryImage:
         """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
-        made = self._before.after(self._size, _changed_pages(self._parts, self._before))
+        made = self._before.derive(self._size, _changed_pages(self._parts, self._before))
         self._latest.image = made
         return made
 
@@ -167,7 +167,7 @@ class _Memory:
     def grow(self, size: int) -> None:
         """Make the memory larger, in place. Raises `OSError`."""
         if size > self.room:
-            raise OutOfAddressesError(errno.ENOMEM, os.strerror(errno.ENOMEM))
+            raise OutOfAddressSpaceError(errno.ENOMEM, os.strerror(errno.ENOMEM))
         if size > self.accessible:
             wanted = min(self.room, -(-size // GROWTH_STEP_BYTES) * GROWTH_STEP_BYTES)
             protect(self.address + self.accessible, wanted - self.accessible, READ_WRITE)
@@ -182,7 +182,7 @@ class _Memory:
     def unmap(self) -> None:
         unmap(self.address, self.address_space)
 
-    def reset(self, pages: WrittenPages) -> bool:
+    def reset(self, pages: DirtyPageScanner) -> bool:
         """Restore the memory to its image. Return False if that is not possible."""
         start, image = self.address, self.image
         end = start + self.accessible
@@ -204,7 +204,7 @@ class _Memory:
             image.put_changes(start, reached - start)
         return True
 
-    def written(self, pages: WrittenPages) -> Iterator[Part]:
+    def dirty_pages(self, pages: DirtyPageScanner) -> Iterator[Part]:
         """Yield the pages that the process has dirtied."""
         start = self.address
         for begin, end in pages.all(start, start + self.size):
@@ -329,7 +329,9 @@ class ImageMemories(Memories):
         memory = self._memory_of(fiber)
         assert memory is not None
         runs, at = [], 0
-        for begin, size, address in joined(_changed_pages(memory.written(WRITTEN), memory.latest.image)):
+        for begin, size, address in merge_parts(
+            _changed_pages(memory.dirty_pages(DIRTY_PAGE_SCANNER), memory.latest.image)
+        ):
             runs.append((begin, size))
             rest = memoryview((ctypes.c_char * size).from_address(address)).cast("B")
             while rest:
@@ -337,7 +339,7 @@ class ImageMemories(Memories):
                 rest, at = rest[written:], at + written
         return memory.size, runs
 
-    def tidy(self) -> None:
+    def reclaim(self) -> None:
         """Reset the memories of ended processes for reuse."""
         while self._dirty:
             try:
@@ -345,7 +347,7 @@ class ImageMemories(Memories):
             except IndexError:  # another thread was faster
                 return
             dropped: _Memory | None = memory
-            if len(self._used) < MAX_POOLED_MEMORIES and memory.reset(WRITTEN):
+            if len(self._used) < MAX_POOLED_MEMORIES and memory.reset(DIRTY_PAGE_SCANNER):
                 with self._lock:
                     self._free.append(memory)
                     full = len(self._free) + len(self._used) > MAX_POOLED_MEMORIES
@@ -353,9 +355,9 @@ class ImageMemories(Memories):
             if dropped is not None:
                 dropped.unmap()
 
-    def rest(self) -> None:
+    def free_pooled(self) -> None:
         """Free the pooled memories."""
-        super().rest()
+        super().free_pooled()
         with self._lock:
             free, self._free = self._free, []
         for memory in free:
@@ -378,13 +380,13 @@ class ImageMemories(Memories):
         finally:
             scratch.unlink(missing_ok=True)
 
-    def unchanged(self, fiber: object) -> int:
+    def unmodified_bytes(self, fiber: object) -> int:
         """Return how many bytes of its image a fiber has not modified."""
         memory = self._memory_of(fiber)
         if memory is None:
             return 0
         return memory.image.size - max(
-            ESTIMATED_DIRTY_BYTES, WRITTEN.changed(memory.address, memory.image.size)
+            ESTIMATED_DIRTY_BYTES, DIRTY_PAGE_SCANNER.changed(memory.address, memory.image.size)
         )
 
     def make(self, fiber: Any, size: int, reserved: int, guard: int) -> Any:
@@ -396,7 +398,7 @@ class ImageMemories(Memories):
         room = max(image.size, min(program.budget(fiber.limits.memory).memory_bytes, ADDRESS_SPACE_BYTES))
         memory = self._take(image, room)
         if memory is None and self._dirty:
-            self.tidy()
+            self.reclaim()
             memory = self._take(image, room)
         if memory is None:
             self._drop_oldest()
@@ -422,12 +424,12 @@ class ImageMemories(Memories):
         if oldest is not None:
             oldest.unmap()
 
-    def give_back(self, memory: Any) -> None:
+    def release(self, memory: Any) -> None:
         """Return an ended process's memory to the pool."""
         if isinstance(memory, Memory):
-            super().give_back(memory)
+            super().release(memory)
             return
         self._used.discard(memory)
         self._dirty.append(memory)
         if len(self._dirty) > MAX_DEFERRED_RESETS:
-            self.tidy()
+            self.reclaim()

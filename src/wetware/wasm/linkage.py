@@ -117,7 +117,8 @@ class Linkage:
     ) -> _RouterModules:
         """Return the compiled trampoline and router modules, which dispatch WASI calls by descriptor.
 
-        The modules are compiled once per combination of arguments. The caller must release them with `leave`.
+        The modules are compiled once per combination of arguments. The caller must release them with
+        `release_router`.
         """
         key = (imported, streams, directories, limit, late)
         with self._lock:
@@ -131,7 +132,7 @@ class Linkage:
             found.users += 1
             return found
 
-    def leave(self, router: _RouterModules) -> None:
+    def release_router(self, router: _RouterModules) -> None:
         """Release the modules from `router_modules`, once no instance of them remains."""
         with self._lock:
             router.users -= 1
@@ -224,7 +225,7 @@ class Routing:
             raise RuntimeError(f"the instance has no export named {export}")
         capi.check(capi.linker_define(linker, context, into, len(into), called, len(called), at))
 
-    def listed(self, context: int, cookie: int) -> Listing:
+    def on_directory_read(self, context: int, cookie: int) -> Listing:
         """Return the directory entries that the trampolines' `list` function has just read."""
         memory = ctypes.addressof(self._listing_memory) + 8
         base, room = capi.memory_data(context, memory), capi.memory_data_size(context, memory) - LISTING_DATA
@@ -235,11 +236,11 @@ class Routing:
         """Free the process's linkers and release its modules. The store must already be deleted."""
         capi.linker_delete(self._guest_linker)
         capi.linker_delete(self._router_linker)
-        self._linkage.leave(self._modules)
+        self._linkage.release_router(self._modules)
 
 
 def _finish_readdir(fiber: Guest, fd: int, pointer: int, length: int, cookie: int, used: int) -> int | None:
     """Complete `fd_readdir` for a directory that the router has just read."""
     routing: Routing = fiber.keep
-    routing.listings.keep(fd, routing.listed(fiber.context, cookie))
+    routing.listings.keep(fd, routing.on_directory_read(fiber.context, cookie))
     return copy_entries_to_guest(fiber, fd, pointer, length, cookie, used)

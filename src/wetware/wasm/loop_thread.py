@@ -8,13 +8,14 @@ Invariants:
 1. A first slice runs on the loop's thread if the program's earlier first slices were short (`Program.brief`),
    and otherwise on a runner. While the loop has other work, only a tiny first slice runs there. A process
    with granted directories always uses a runner, because file I/O can block. For a prestarted interpreter
-   (`host/ahead.py`), the slice after its startup counts as the first.
-2. A fiber that is woken on the loop's thread continues there once `AFFINITY_AFTER` consecutive slices were
-   short. Slices that are not tiny run there only while no other guest and no loop callback has work. A fiber
-   whose responses always arrive before it has to wait is never woken, so it migrates when it polls for a
-   response (`takes_over`).
+   (`host/prestarted.py`), the slice after its startup counts as the first.
+2. A fiber that is woken on the loop's thread continues there once `AFFINITY_THRESHOLD` consecutive slices
+   were short. Slices that are not tiny run there only while no other guest and no loop callback has work. A
+   fiber whose responses always arrive before it has to wait is never woken, so it migrates when it polls for
+   a response (`should_take_over`).
 3. After a slice has blocked the loop for long, that program's processes must run short slices on runners for
-   `DEBT_FACTOR` times as long. So no guest can take more than a tenth of the loop's time that way.
+   `BLOCKING_PENALTY_FACTOR` times as long. So no guest can take more than a tenth of the loop's time that
+   way.
 4. On the loop's thread, a guest's writes are processed within its slice, before it blocks, unless another
    fiber is queued; then they are processed right after the slice. So a call and its response need no loop
    iteration. That host work is not charged to the process. After `Thresholds.quantum`, the loop's other tasks
@@ -31,7 +32,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.loop_turns import TurnCallbacks
 from wetware.wasm.gil_yield import GilYield
-from wetware.wasm.hostcall import CURRENT
+from wetware.wasm.hostcall import CURRENT_FIBERS
 
 if TYPE_CHECKING:
     import asyncio
@@ -43,10 +44,10 @@ if TYPE_CHECKING:
     from wetware.wasm.signal_mask import SignalMask
     from wetware.wasm.thread_hop import Thresholds
 
-__all__ = ["AFFINITY_AFTER", "LoopThread"]
+__all__ = ["AFFINITY_THRESHOLD", "LoopThread"]
 
-AFFINITY_AFTER: Final = 8
-DEBT_FACTOR: Final = 10
+AFFINITY_THRESHOLD: Final = 8
+BLOCKING_PENALTY_FACTOR: Final = 10
 """The penalty for blocking the loop, as a multiple of the time for which it was blocked."""
 
 
@@ -106,7 +107,7 @@ class LoopThread:
             self._loop.call_soon(self._run)
         return True
 
-    def takes_over(self, fiber: Fiber) -> bool:
+    def should_take_over(self, fiber: Fiber) -> bool:
         """Return whether a fiber that is polling for a response should move to the event loop's thread.
 
         Called by the thread that polls the fiber.
@@ -122,7 +123,7 @@ class LoopThread:
 
         `polling` is the number of busy threads to ignore.
         """
-        if fiber.short_slices < AFFINITY_AFTER or fiber.program.debt > 0 or fiber.has_files:
+        if fiber.short_slices < AFFINITY_THRESHOLD or fiber.program.debt > 0 or fiber.has_files:
             return False
         if fiber.ns_per_response <= self.thresholds.tiny:
             return True
@@ -130,7 +131,7 @@ class LoopThread:
         # A callback that this fiber itself sent from a runner does not count as other work.
         return not (others or self._other_callbacks() > fiber.called_from_runner)
 
-    def begins(self, fiber: Fiber) -> bool:
+    def should_start_inline(self, fiber: Fiber) -> bool:
         """Return whether a new process should start immediately on the event loop's thread.
 
         Call this on that thread. See invariant 1 in the module docstring.
@@ -145,9 +146,9 @@ class LoopThread:
 
     def _other_callbacks(self) -> int:
         """Return the number of unrelated callbacks queued on the loop, as far as the loop exposes them."""
-        return self._callbacks.others(besides=self._gil_yield.handle)
+        return self._callbacks.count_other_callbacks(besides=self._gil_yield.handle)
 
-    def account(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
+    def record_slice(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
         """Record the duration of a time slice, which decides whether later slices may run on this thread.
 
         Args:
@@ -174,7 +175,7 @@ class LoopThread:
             program.first_ns = fiber.cpu_ns
             program.observe_first_slice(brief=fiber.cpu_ns <= thresholds.first, spent=preempted)
         elif here and spent > thresholds.long:  # without a penalty, it could keep blocking the loop
-            program.debt += spent * DEBT_FACTOR
+            program.debt += spent * BLOCKING_PENALTY_FACTOR
         return answers
 
     def runner_has_work(self) -> None:
@@ -197,7 +198,7 @@ class LoopThread:
                     now = time.monotonic_ns()
         finally:  # if a signal handler raises, the queued fibers must still be rescheduled
             self._running = False
-            self._callbacks.hand_back()
+            self._callbacks.reschedule_on_loop()
             if self._ready:
                 self._loop.call_soon(self._run)
 
@@ -261,7 +262,7 @@ class LoopThread:
             self._processing = False
         # A callback may have spawned a process whose first slice ran here and cleared this state. Without
         # restoring it, this fiber's next host call would find no process, and no tick would end this slice.
-        CURRENT[self._ident] = fiber
+        CURRENT_FIBERS[self._ident] = fiber
         self._polling[-1] = True
         if self._clock.resting:
             self._clock.resume_ticking()

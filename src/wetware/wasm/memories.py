@@ -2,15 +2,15 @@
 
 The engine calls its memory creator for each new memory and each growth. A refused growth returns -1 to the
 program, as the specification requires. The refusal is recorded, so that a resulting exit is reported as the
-memory limit (`Program.final`).
+memory limit (`Program.abnormal_exit_reason`).
 
 Invariants:
 
 1. Code without bounds checks (`COMMAND` and `WORKER` in `engine.py`) relies on inaccessible pages: each
    memory is followed by the full reservation and guard that the engine requests. With one page less, a
    program could read its host's memory.
-2. The engine calls on whichever thread polls a fiber. The memory is charged to that fiber (`CURRENT`,
-   `Fiber.take_memory`). The host's own memories in the same store are not counted.
+2. The engine calls on whichever thread polls a fiber. The memory is charged to that fiber (`CURRENT_FIBERS`,
+   `Fiber.charge_memory`). The host's own memories in the same store are not counted.
 3. No exception may escape an engine callback: a failure becomes a refusal.
 4. Memories are zeroed and reused by later processes. A new mapping, with a fault for every page touched,
    would take 10 to 50 % of a short process's run time.
@@ -32,8 +32,8 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm import capi
-from wetware.wasm.hostcall import CURRENT
-from wetware.wasm.written_pages import PAGE, WRITTEN, WrittenPages, regions
+from wetware.wasm.dirty_pages import DIRTY_PAGE_SCANNER, PAGE, DirtyPageScanner, regions
+from wetware.wasm.hostcall import CURRENT_FIBERS
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
@@ -41,12 +41,12 @@ if TYPE_CHECKING:
 __all__ = [
     "Memories",
     "Memory",
-    "OutOfAddressesError",
-    "has_addresses",
+    "OutOfAddressSpaceError",
+    "has_address_space",
     "map_pages",
     "protect",
-    "refusal",
     "unmap",
+    "wasmtime_error",
 ]
 
 MAX_POOLED_MEMORIES: Final = 16
@@ -82,16 +82,16 @@ _MREMAP_FLAGS: Final = 3
 """MREMAP_MAYMOVE and MREMAP_FIXED."""
 
 
-class OutOfAddressesError(OSError):
+class OutOfAddressSpaceError(OSError):
     """The kernel refused to map more pages."""
 
 
-def _error_from_errno() -> OutOfAddressesError:
-    return OutOfAddressesError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+def _error_from_errno() -> OutOfAddressSpaceError:
+    return OutOfAddressSpaceError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 def map_pages(at: int, size: int, protection: int, flags: int, file: int = -1, offset: int = 0) -> int:
-    """Map pages and return their address. Raises `OutOfAddressesError`."""
+    """Map pages and return their address. Raises `OutOfAddressSpaceError`."""
     found: int = _mmap(at, size, protection, flags, file, offset)
     if found == _size(-1).value:
         raise _error_from_errno()
@@ -99,18 +99,18 @@ def map_pages(at: int, size: int, protection: int, flags: int, file: int = -1, o
 
 
 def protect(address: int, size: int, protection: int) -> None:
-    """Change the protection of pages. Raises `OutOfAddressesError`."""
+    """Change the protection of pages. Raises `OutOfAddressSpaceError`."""
     if _mprotect(address, size, protection):
         raise _error_from_errno()
 
 
-def refusal(why: str) -> int:
+def wasmtime_error(why: str) -> int:
     """Create a wasmtime error to return from a callback."""
     text = ctypes.create_string_buffer(why.encode(errors="replace"))
     return capi.error_new(ctypes.addressof(text))
 
 
-def has_addresses() -> bool:
+def has_address_space() -> bool:
     """Return whether the address space fits thousands of memories with wasmtime's default reservation.
 
     The address space can be too small under `ulimit -v`, or on aarch64 kernels that limit it to 512 GiB.
@@ -173,7 +173,7 @@ class Memory:
     def _move(self, size: int) -> None:
         """Move the memory to a larger address range. The kernel remaps its pages without copying."""
         if size > 1 << 46:  # larger than the address space
-            raise OutOfAddressesError(errno.ENOMEM, os.strerror(errno.ENOMEM))
+            raise OutOfAddressSpaceError(errno.ENOMEM, os.strerror(errno.ENOMEM))
         room = max(self._reserved, _round_to_pages(size) + max(HEADROOM_BYTES, size // 2))
         address = map_pages(0, room + self._guard, PROT_NONE, ANONYMOUS)
         used = self._accessible
@@ -184,7 +184,7 @@ class Memory:
         unmap(self.address + used, self.room + self._guard - used)
         self.address, self.room = address, room
 
-    def reset(self, pages: WrittenPages) -> bool:
+    def reset(self, pages: DirtyPageScanner) -> bool:
         """Zero the memory and restore its size. Return False if it should be discarded. Raises `OSError`."""
         first, end = _round_to_pages(self.first_size), self._accessible
         if end > first and self._reserved:
@@ -240,7 +240,7 @@ class Memories:
         with self._lock:
             if waiting := self._pool.get(size):
                 memory = waiting.pop()
-                if not waiting:  # `give_back` evicts from the oldest list, which must not be empty
+                if not waiting:  # `release` evicts from the oldest list, which must not be empty
                     del self._pool[size]
                 return memory
         return Memory(size, reserved, guard)
@@ -248,10 +248,10 @@ class Memories:
     def share(self, _fiber: Any, _size: int, _address_space: int) -> Any:
         """Return the process's shared memory if a thread's store is requesting it, or else None."""
 
-    def give_back(self, memory: Any) -> None:
+    def release(self, memory: Any) -> None:
         """Take back a memory whose store is deleted, and pool or unmap it."""
         try:
-            kept = memory.reset(WRITTEN)
+            kept = memory.reset(DIRTY_PAGE_SCANNER)
         except OSError:
             kept = False
         dropped = [] if kept else [memory]
@@ -268,13 +268,13 @@ class Memories:
         for each in dropped:
             each.unmap()
 
-    def tidy(self) -> None:
+    def reclaim(self) -> None:
         """Reset the returned memories that are still waiting for a reset.
 
         Only `ImageMemories` defers resets.
         """
 
-    def rest(self) -> None:
+    def free_pooled(self) -> None:
         """Free the pooled memories."""
         with self._lock:
             waiting, self._pool = self._pool, {}
@@ -283,7 +283,7 @@ class Memories:
                 memory.unmap()
 
     def __del__(self) -> None:
-        Memories.rest(self)
+        Memories.free_pooled(self)
 
     # --- engine callbacks ---
     def _new(self, _environment: int, request: int, out: int) -> int:
@@ -291,7 +291,7 @@ class Memories:
             size = _size.from_address(request + _MINIMUM).value
             reserved = _size.from_address(request + _RESERVED).value
             guard = _size.from_address(request + _GUARD).value
-            fiber: Any = CURRENT.get(get_ident())
+            fiber: Any = CURRENT_FIBERS.get(get_ident())
             owner = None if fiber is None or fiber.for_host else fiber
             number = next(self._numbers)
             threads = None if owner is None else owner.threads
@@ -302,18 +302,20 @@ class Memories:
             else:
                 memory = self.make(owner, size, reserved, guard)
                 if memory.size < size:  # compiled code does not check accesses below the declared minimum
-                    self.give_back(memory)
-                    return refusal("cannot allocate memory: its image is smaller than its declared minimum")
-                if owner is not None and not owner.take_memory(memory.size):
-                    self.give_back(memory)
-                    return refusal("cannot allocate memory: the memory limit is reached")
+                    self.release(memory)
+                    return wasmtime_error(
+                        "cannot allocate memory: its image is smaller than its declared minimum"
+                    )
+                if owner is not None and not owner.charge_memory(memory.size):
+                    self.release(memory)
+                    return wasmtime_error("cannot allocate memory: the memory limit is reached")
                 memory.owner = owner
                 if in_thread:
                     self._of_threads.add(number)
             self._live_memories[number], self._known_sizes[number] = memory, memory.size
             ctypes.memmove(out, struct.pack("Q", number) + self._functions, 32)
         except BaseException as error:  # noqa: BLE001 - invariant 3
-            return refusal(f"cannot allocate memory: {error}")
+            return wasmtime_error(f"cannot allocate memory: {error}")
         return 0
 
     def _get(self, number: int, size: int, room: int) -> int:
@@ -331,18 +333,18 @@ class Memories:
                 self._known_sizes[number] = size
                 return 0
             counted = owner is not None and not owner.for_host
-            if counted and not owner.take_memory(more):
-                return refusal("cannot allocate memory: the memory limit is reached")
+            if counted and not owner.charge_memory(more):
+                return wasmtime_error("cannot allocate memory: the memory limit is reached")
             try:
                 memory.grow(size)
             except OSError:
                 if counted:
-                    owner.take_memory(-more)
+                    owner.charge_memory(-more)
                     owner.refused_memory = True
                 raise
             self._known_sizes[number] = size
         except BaseException as error:  # noqa: BLE001 - invariant 3
-            return refusal(f"cannot allocate memory: {error}")
+            return wasmtime_error(f"cannot allocate memory: {error}")
         return 0
 
     def _end(self, number: int) -> None:
@@ -353,6 +355,6 @@ class Memories:
             return
         if number in self._of_threads:
             self._of_threads.remove(number)
-            memory.owner.take_memory(-memory.size)
+            memory.owner.charge_memory(-memory.size)
         memory.owner = None
-        self.give_back(memory)
+        self.release(memory)

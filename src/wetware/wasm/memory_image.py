@@ -1,6 +1,6 @@
 """Memory images: the initial content of a linear memory, as a base file with overlays from other files.
 
-An image is created from a file, or from a memory (`after`). In the second case it shares the unchanged pages
+An image is created from a file, or from a memory (`derive`). In the second case it shares the unchanged pages
 with the previous image, and the changed pages go to an in-memory file. Processes map both copy-on-write.
 
 Invariants:
@@ -18,14 +18,14 @@ import os
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from wetware.wasm.dirty_pages import PAGE, OwnedFile
 from wetware.wasm.linux import memfd_create
 from wetware.wasm.memories import ANONYMOUS, READ_WRITE, map_pages, protect, unmap
-from wetware.wasm.written_pages import PAGE, HeldFile
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
 
-__all__ = ["MAX_MAPPED_RUNS", "MemoryImage", "Part", "Run", "differences", "joined", "overlay_runs"]
+__all__ = ["MAX_MAPPED_RUNS", "MemoryImage", "Part", "Run", "differences", "merge_parts", "overlay_runs"]
 
 MAX_MAPPED_RUNS: Final = 8
 MAX_OVERLAY_FILES: Final = 32
@@ -64,7 +64,7 @@ class Run(NamedTuple):
 
     begin: int
     size: int
-    file: HeldFile
+    file: OwnedFile
     offset: int
 
     @property
@@ -144,9 +144,9 @@ class MemoryImage:
     """
 
     def __init__(
-        self, path: str | os.PathLike[str] | HeldFile, runs: list[Run] | None = None, size: int = 0
+        self, path: str | os.PathLike[str] | OwnedFile, runs: list[Run] | None = None, size: int = 0
     ) -> None:
-        self.file = path if isinstance(path, HeldFile) else HeldFile(path)
+        self.file = path if isinstance(path, OwnedFile) else OwnedFile(path)
         self._base = os.fstat(self.file.descriptor).st_size
         self.size = max(size, self._base)
         self.runs = runs or []
@@ -176,7 +176,7 @@ class MemoryImage:
         """Return the descriptor of the base file."""
         return self.file.descriptor
 
-    def after(self, size: int, changed: Iterable[Part]) -> MemoryImage:
+    def derive(self, size: int, changed: Iterable[Part]) -> MemoryImage:
         """Return a new image that consists of this image with the `changed` pages laid over it.
 
         Args:
@@ -185,7 +185,7 @@ class MemoryImage:
         """
         return MemoryImage(self.file, overlay_runs(self._compacted_runs(), _store_in_new_file(changed)), size)
 
-    def parts(self, files: Collection[HeldFile] | None = None) -> list[Part]:
+    def parts(self, files: Collection[OwnedFile] | None = None) -> list[Part]:
         """Return the overlay pages: all of them, or those in the given files."""
         return [
             Part(run.begin, run.size, self.address + run.begin)
@@ -195,7 +195,7 @@ class MemoryImage:
 
     def _compacted_runs(self) -> list[Run]:
         """Return the overlay's page ranges, after merging small files to stay within `MAX_OVERLAY_FILES`."""
-        sizes: Counter[HeldFile] = Counter()
+        sizes: Counter[OwnedFile] = Counter()
         for run in self.runs:
             sizes[run.file] += run.size
         if len(sizes) < MAX_OVERLAY_FILES:
@@ -250,7 +250,7 @@ def differences(one: int, other: int, size: int) -> Iterator[tuple[int, int]]:
                 yield page, PAGE
 
 
-def joined(parts: Iterable[Part]) -> Iterator[Part]:
+def merge_parts(parts: Iterable[Part]) -> Iterator[Part]:
     """Merge page ranges that are close together into one range, which includes the gaps between them."""
     last: Part | None = None
     for part in parts:
@@ -270,8 +270,8 @@ def joined(parts: Iterable[Part]) -> Iterator[Part]:
 
 def _store_in_new_file(parts: Iterable[Part]) -> list[Run]:
     """Write parts to a new in-memory file, and return their runs."""
-    file = HeldFile(memfd_create("ww-memory"))
-    found = list(joined(parts))
+    file = OwnedFile(memfd_create("ww-memory"))
+    found = list(merge_parts(parts))
     runs, offset = [], 0
     for first in range(0, len(found), _IOV_MAX):
         block, start = found[first : first + _IOV_MAX], offset

@@ -21,7 +21,7 @@ from typing import Final
 
 from wetware.errors import LimitError
 
-__all__ = ["MAPS", "Maps", "maps_for"]
+__all__ = ["MEMORY_MAP_BUDGET", "MemoryMapBudget", "memory_map_count"]
 
 MAPS_PER_STACK: Final = 2
 MAPS_PER_MEMORY: Final = 3
@@ -30,7 +30,7 @@ DEFAULT_MAX_MAPS: Final = 50_000
 """The limit that is assumed if the operating system reports none."""
 
 
-def maps_for(memories: int) -> int:
+def memory_map_count(memories: int) -> int:
     """Return the number of maps to charge for a process with this many memories."""
     return MAPS_PER_STACK + MAPS_PER_MEMORY * max(1, memories)
 
@@ -43,7 +43,7 @@ def _system_map_limit() -> int:
     return max(500, found - RESERVED_MAPS)
 
 
-class Maps:
+class MemoryMapBudget:
     """The number of memory maps charged to live processes, and its limit.
 
     Attributes:
@@ -58,7 +58,7 @@ class Maps:
         self.allowed = allowed
         self.used = 0
 
-    def take(self, count: int) -> None:
+    def acquire(self, count: int) -> None:
         """Reserve maps for a new process. Raises `LimitError` if they would exceed the limit."""
         with self._lock:
             if self.used + count > self.allowed:
@@ -71,9 +71,9 @@ class Maps:
                 )
             self.used += count
 
-    def give_back(self, count: int) -> None:
+    def release(self, count: int) -> None:
         with self._lock:
             self.used -= count
 
 
-MAPS: Final = Maps(_system_map_limit())
+MEMORY_MAP_BUDGET: Final = MemoryMapBudget(_system_map_limit())

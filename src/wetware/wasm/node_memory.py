@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from wetware.base.units import format_size
 from wetware.errors import LimitError
-from wetware.process.budget import spend, take_memory
+from wetware.process.budget import charge_cpu, charge_memory
 from wetware.process.reasons import Limit
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ class AccountedProcess(Protocol):
     """A process whose memory is accounted for.
 
     Attributes:
-        counted: The result of `held` when the process was last charged.
+        counted: The result of `private_memory_bytes` when the process was last charged.
         committed: The bytes charged to the node.
         reserved: The bytes charged to `budgets`.
         budgets: The budgets of the subtrees that the process belongs to.
@@ -55,7 +55,7 @@ class AccountedProcess(Protocol):
     reserved: int
     budgets: Budgets
 
-    def held(self) -> int:
+    def private_memory_bytes(self) -> int:
         """Return the process's current private memory, in bytes."""
 
 
@@ -74,7 +74,7 @@ class NodeMemory:
         self.allowed = allowed
         self.committed = 0
 
-    def take(self, count: int) -> None:
+    def acquire(self, count: int) -> None:
         """Reserve memory for a new process. Raises `LimitError` if it would exceed the limit."""
         with self._lock:
             wanted = self.committed + count
@@ -89,14 +89,14 @@ class NodeMemory:
                 )
             self.committed = wanted
 
-    def give_back(self, count: int) -> None:
+    def release(self, count: int) -> None:
         with self._lock:
             self.committed -= count
 
     def reserve(self, budgets: Budgets, count: int) -> None:
         """Reserve memory in subtree budgets, or release it if `count` is negative. Raises `LimitError`."""
         with self._lock:
-            over = take_memory(budgets, count)
+            over = charge_memory(budgets, count)
         if over is not None:
             raise LimitError(
                 f"this process needs {format_size(count)} to start, so an ancestor has {over}; "
@@ -109,21 +109,21 @@ class NodeMemory:
     def charge(self, budgets: Budgets, nanoseconds: int) -> Limit | None:
         """Charge CPU time to subtree budgets. Return the limit that this exceeds, if any."""
         with self._lock:
-            return spend(budgets, nanoseconds)
+            return charge_cpu(budgets, nanoseconds)
 
-    def cover(self, fiber: AccountedProcess) -> Limit | None:
+    def charge_growth(self, fiber: AccountedProcess) -> Limit | None:
         """Charge a process for its memory growth. If that would exceed a limit, return the limit instead.
 
         The caller must then end the process. Called by the thread that owns the fiber.
         """
-        more = fiber.held() - fiber.counted
+        more = fiber.private_memory_bytes() - fiber.counted
         if more <= 0:
             return None
         with self._lock:
             wanted = self.committed + more
             if wanted > self.allowed:
                 return Limit(NODE_MEMORY, wanted, self.allowed)
-            if fiber.budgets and (over := take_memory(fiber.budgets, more)) is not None:
+            if fiber.budgets and (over := charge_memory(fiber.budgets, more)) is not None:
                 return over
             self.committed = wanted
         fiber.counted += more
@@ -134,7 +134,7 @@ class NodeMemory:
 
 def default_memory() -> int:
     """Return three quarters of the memory of this machine, or of the container if that has less."""
-    found = [limit for limit in (_physical_memory(), *_containers()) if limit]
+    found = [limit for limit in (_physical_memory(), *_cgroup_memory_limits()) if limit]
     total = min(found, default=DEFAULT_MACHINE_BYTES)
     return total - total // _RESERVE_DIVISOR
 
@@ -146,7 +146,9 @@ def _physical_memory() -> int | None:
         return None
 
 
-def _containers(root: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")) -> list[int]:
+def _cgroup_memory_limits(
+    root: Path = Path("/sys/fs/cgroup"), own: Path = Path("/proc/self/cgroup")
+) -> list[int]:
     """Return the memory limits of this process's control groups, for both cgroup v1 and v2."""
     files = [root / "memory.max", root / "memory" / "memory.limit_in_bytes"]
     try:

@@ -34,7 +34,7 @@ _WAKE: Final = 0
 _EXPIRE: Final = 1
 
 
-class Timed(Protocol):
+class TimerState(Protocol):
     """The timer state of a fiber.
 
     Attributes:
@@ -48,7 +48,7 @@ class Timed(Protocol):
     wanted: int
 
 
-_FiberT = TypeVar("_FiberT", bound=Timed)
+_FiberT = TypeVar("_FiberT", bound=TimerState)
 _Entry = tuple[int, int, int, _FiberT]  # time (ns), number, kind, fiber
 
 

@@ -22,9 +22,9 @@ from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm import capi
 from wetware.wasm.linkage import Linkage, Routing
 from wetware.wasm.loading.bytecode import BytecodeCache, NotCachedError
-from wetware.wasm.loading.gathering import WRITTEN
+from wetware.wasm.loading.output_buffering import BUFFER_MEMORY_EXPORT
 from wetware.wasm.loading.preparation import START
-from wetware.wasm.memory_maps import MAPS, MAPS_PER_MEMORY, maps_for
+from wetware.wasm.memory_maps import MAPS_PER_MEMORY, MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.descriptor_router import FILES, REFUSED_DESCRIPTORS
 
@@ -36,22 +36,22 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
     from wetware.wasm.wasi2.file_tree import FileTree
 
-__all__ = ["BudgetOf", "CoreProgram", "ModuleSource", "Needs", "Program"]
+__all__ = ["BudgetFunction", "CoreProgram", "ModuleSource", "Needs", "Program"]
 
-BudgetOf = Callable[[int], "MemoryBudget"]
+BudgetFunction = Callable[[int], "MemoryBudget"]
 """A function that computes the budget for a memory limit in bytes, or raises `LimitError`."""
 
-INITIAL_BRIEF_STREAK: Final = 2
+INITIAL_SHORT_SLICE_STREAK: Final = 2
 """How many short first slices in a row a program needs before it may start on the loop's thread.
 
 The requirement doubles each time the program blocks the loop.
 """
-MAX_BRIEF_STREAK: Final = 1 << 16
+MAX_SHORT_SLICE_STREAK: Final = 1 << 16
 PENALTY_RESET_FACTOR: Final = 64
 """The requirement returns to its initial value after a streak of this many times its current value."""
 
 _MAX_CACHED_BUDGETS: Final = 64
-_WRITTEN: Final = WRITTEN.encode()
+_WRITTEN: Final = BUFFER_MEMORY_EXPORT.encode()
 _CHANNEL_FUNCTIONS: Final = frozenset({"fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"})
 _DIRECT_PHASES: Final = 1  # the instantiation phases before the first call, without directories
 _ROUTED_PHASES: Final = 3
@@ -95,7 +95,7 @@ class Program:
         accepts: Whether a process obtains its channel by accepting on a listening socket.
         uses_native_wasi: Whether a process needs wasmtime's WASI state (arguments, clocks and so on).
         is_component: Whether the program is a component, or runs in one.
-        gathers: Whether a process may buffer its output (`gathered_output.py`).
+        gathers: Whether a process may buffer its output (`buffered_output.py`).
         counts: The maximum numbers of core instances, tables and memories per process; -1 for no limit.
         maps: The maximum number of memory maps that a process needs for its own memories.
         explains: Whether a failing process prints its own hints.
@@ -140,7 +140,7 @@ class Program:
     )
 
     def __init__(
-        self, engine: Engine, bytecode: BytecodeCache, cid: Cid, size: int, budget_of: BudgetOf
+        self, engine: Engine, bytecode: BytecodeCache, cid: Cid, size: int, budget_of: BudgetFunction
     ) -> None:
         self.engine = engine
         self.cid = cid
@@ -151,12 +151,12 @@ class Program:
         self.uses_native_wasi = True
         self.counts = (-1, -1, -1)
         self.gathers = False
-        self.maps = maps_for(1)
+        self.maps = memory_map_count(1)
         self.brief = False
         self.first_ns = 0
         self.debt = 0
         self._streak = 0
-        self._brief_after = INITIAL_BRIEF_STREAK
+        self._brief_after = INITIAL_SHORT_SLICE_STREAK
         self._budget_of = budget_of
         self._budgets: dict[int, MemoryBudget] = {}
         self.bytecode = bytecode
@@ -207,10 +207,10 @@ class Program:
             # A clock tick can cut any slice short, so a preempted slice proves nothing.
             self._streak += not spent
             if self._streak >= PENALTY_RESET_FACTOR * self._brief_after:
-                self._brief_after = INITIAL_BRIEF_STREAK
+                self._brief_after = INITIAL_SHORT_SLICE_STREAK
         else:
             if self.brief:  # it blocked the loop, so require a longer streak next time
-                self._brief_after = min(2 * self._brief_after, MAX_BRIEF_STREAK)
+                self._brief_after = min(2 * self._brief_after, MAX_SHORT_SLICE_STREAK)
             self._streak = 0
         self.brief = self._streak >= self._brief_after
 
@@ -224,7 +224,7 @@ class Program:
             known = self._budgets[memory] = self._budget_of(memory)
         return known
 
-    def commitment(self, memory: int) -> tuple[int, int]:
+    def initial_memory_charge(self, memory: int) -> tuple[int, int]:
         """Return the total bytes charged at spawn (`node_memory.py`), and the share for linear memories."""
         budget = self.budget(memory)
         return budget.memory_at_first + budget.tables_at_most, budget.memory_at_first
@@ -233,7 +233,7 @@ class Program:
         """Return the compiled code of one of the program's Python files (`wasm/python/module_code.py`)."""
         return b""
 
-    def take_module_code(self, source: ModuleSource) -> None:
+    def set_module_source(self, source: ModuleSource) -> None:
         """Set the source from which `module_code` takes compiled code."""
 
     def file_tree(self, _caller: Caller) -> FileTree | None:
@@ -259,11 +259,11 @@ class Program:
         """Return the maximum number of memory maps that a process needs."""
         return self.maps
 
-    def routed(self, _fiber: Guest) -> bool:
+    def uses_router(self, _fiber: Guest) -> bool:
         """Return whether a process's file calls go through a router (`wasi/descriptor_router.py`)."""
         return False
 
-    def get_ready(self, fiber: Guest) -> None:
+    def precompile_helpers(self, fiber: Guest) -> None:
         """Compile the helper modules that a process needs now, so that starting it compiles nothing."""
 
     def prepare(self, fiber: Guest) -> None:
@@ -274,7 +274,7 @@ class Program:
         """Start the first instantiation, and return its future. The other arguments are out-pointers."""
         raise NotImplementedError
 
-    def following(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
         """Start the next startup phase after `phase`, and return its future. Return None if none is left."""
         raise NotImplementedError
 
@@ -286,7 +286,7 @@ class Program:
         """Return whether the guest's own instance exists once `phase` phases have finished."""
         raise NotImplementedError
 
-    def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
+    def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the reason for an abnormal exit: the memory limit, if the process was refused memory.
 
         Called while the store still exists.
@@ -319,7 +319,7 @@ class CoreProgram(Program):
         cid: Cid,
         size: int,
         needs: Needs,
-        budget_of: BudgetOf,
+        budget_of: BudgetFunction,
     ) -> None:
         super().__init__(engine, bytecode, cid, size, budget_of)
         self.needs = needs
@@ -337,17 +337,17 @@ class CoreProgram(Program):
             delete(self._pre)
             self._module.close()
 
-    def routed(self, fiber: Guest) -> bool:
+    def uses_router(self, fiber: Guest) -> bool:
         return fiber.has_files and self.needs.exports_memory and bool(self.needs.wasi & FILES)
 
     def memory_map_count_of(self, fiber: Guest) -> int:
-        reads = self.routed(fiber) and "fd_readdir" in self.needs.wasi
+        reads = self.uses_router(fiber) and "fd_readdir" in self.needs.wasi
         return (
             self.maps + MAPS_PER_MEMORY * reads
         )  # the trampolines have a memory into which directories are read
 
-    def get_ready(self, fiber: Guest) -> None:
-        if self.routed(fiber):
+    def precompile_helpers(self, fiber: Guest) -> None:
+        if self.uses_router(fiber):
             # The linkage caches the compiled modules.
             Routing(self._linkage, self._module, self.needs.wasi, fiber).close()
 
@@ -356,12 +356,12 @@ class CoreProgram(Program):
             fiber.wasi.apply(fiber.context, reserved=fiber.streams - abi.CHANNEL)
 
     def begin_instance(self, fiber: Guest, instance: int, trap: int, error: int) -> int:
-        if self.routed(fiber):
+        if self.uses_router(fiber):
             fiber.keep = routing = Routing(self._linkage, self._module, self.needs.wasi, fiber)
             return routing.begin(fiber, 0, instance, trap, error)
         return capi.instance_pre_instantiate_async(self._pre, fiber.context, instance, trap, error)
 
-    def following(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
         routing: Routing | None = fiber.keep
         call = phase + 1 - (_DIRECT_PHASES if routing is None else _ROUTED_PHASES)
         if call < 0 and routing is not None:
@@ -376,7 +376,7 @@ class CoreProgram(Program):
         if not capi.instance_export_get(context, instance, _WRITTEN, len(_WRITTEN), scratch):
             return 0
         try:
-            MAPS.take(MAPS_PER_MEMORY)
+            MEMORY_MAP_BUDGET.acquire(MAPS_PER_MEMORY)
         except LimitError:
             return 0
         before = ctypes.c_uint64()
@@ -387,7 +387,7 @@ class CoreProgram(Program):
         return int(capi.memory_data(context, scratch + 8))
 
     def end_output_buffering(self) -> None:
-        MAPS.give_back(MAPS_PER_MEMORY)
+        MEMORY_MAP_BUDGET.release(MAPS_PER_MEMORY)
 
     def refusals(self, fiber: Guest) -> list[tuple[int | None, bytes, str]]:
         return [] if fiber.keep is None else [(fiber.keep.router_address, REFUSED_DESCRIPTORS, "descriptors")]

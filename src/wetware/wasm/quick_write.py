@@ -15,7 +15,7 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm import capi
-from wetware.wasm.hostcall import CURRENT, PENDING, HostFunction
+from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, HostFunction
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi.functions import fd_write, put
 
@@ -49,7 +49,7 @@ class QuickWrite(HostFunction):
 
     def _make_callback(self, *, inline: bool) -> Callable[[int, int, int, int, int, int, int, int], None]:
         general_path = super()._make_callback(inline=inline)
-        string_at, memmove, current, ident = ctypes.string_at, ctypes.memmove, CURRENT, get_ident
+        string_at, memmove, current, ident = ctypes.string_at, ctypes.memmove, CURRENT_FIBERS, get_ident
         unpack, size = self._layout.unpack, self._layout.size
         buffer = struct.Struct("<II").unpack
         moves, caller_context = self._moves, capi.caller_context

@@ -37,7 +37,7 @@ from wetware.wasm.loop_thread import LoopThread
 from wetware.wasm.node_memory import NodeMemory
 from wetware.wasm.preemption import Clock
 from wetware.wasm.signal_mask import SignalMask
-from wetware.wasm.thread_hop import Thresholds, hop_of, measured_hops
+from wetware.wasm.thread_hop import Thresholds, measured_hops, median_hop
 
 __all__ = ["Scheduler"]
 
@@ -69,7 +69,7 @@ class Scheduler:
         self._engine = engine
         self._on_end = on_end
         self._memory = memory
-        self.cover = memory.cover
+        self.charge_growth = memory.charge_growth
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._tokens: SimpleQueue[bool] = SimpleQueue()  # one per queued fiber
@@ -88,7 +88,7 @@ class Scheduler:
             for index in range(count)
         ]
         self.is_daemon = self._threads[0].daemon  # inherited from the creating thread
-        thresholds = Thresholds.of(hop or hop_of(measured_hops()))
+        thresholds = Thresholds.of(hop or median_hop(measured_hops()))
         self.signal_mask = SignalMask.acquire(self)
         self.loop_thread = LoopThread(
             self._loop,
@@ -121,14 +121,14 @@ class Scheduler:
         deadline = fiber.limits.deadline
         if deadline is not None:
             self.clock.expire_at(fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9))
-        if self.loop_thread.begins(fiber):
+        if self.loop_thread.should_start_inline(fiber):
             fiber.state = "running"
             return self._turn(fiber, len(self._threads))
         with self._lock:
             self._queue(fiber, self._woken)
         return None
 
-    def begin_ahead(self, fiber: Fiber) -> None:
+    def prestart(self, fiber: Fiber) -> None:
         """Prestart a fiber at the lowest priority. After the fiber blocks, `start` can continue it."""
         with self._lock:
             self._queue(fiber, self._preempted)
@@ -178,7 +178,7 @@ class Scheduler:
                 self._queue(fiber, self._woken)
 
     def _expire(self, fiber: Fiber) -> None:
-        if fiber.deadline is not None and (left := fiber.deadline.left(fiber.cpu_ns / 1e9)):
+        if fiber.deadline is not None and (left := fiber.deadline.seconds_left(fiber.cpu_ns / 1e9)):
             self.clock.expire_at(fiber, time.monotonic_ns() + int(left * 1e9))
             return
         self.end(fiber, Limit("deadline", fiber.limits.deadline, fiber.limits.deadline))
@@ -220,11 +220,11 @@ class Scheduler:
             if fiber is None:
                 continue
             if fiber.owner is None and not fiber.store:  # a prestarted fiber can reuse an ended one's memory
-                self._engine.tidy()
+                self._engine.reclaim()
             reason = self._turn(fiber, index)
             if reason is not None:
                 self._report(fiber, reason)
-                self._engine.tidy()
+                self._engine.reclaim()
             del fiber  # an idle runner must not keep the fiber alive
 
     def _run_on_loop(self, fiber: Fiber) -> None:
@@ -244,7 +244,8 @@ class Scheduler:
                         fiber.state = "parked"
                         return None
                 continue
-            # For a prestarted interpreter (`host/ahead.py`), the first slice after adoption counts as first.
+            # For a prestarted interpreter (`host/prestarted.py`), the first slice after adoption counts as
+            # first.
             first = not fiber.cpu_ns and bool(fiber.store) is fiber.program.reads_first
             polling[index] = True
             # Check only after setting `polling`: then either the clock sees this thread, or this thread sees
@@ -271,11 +272,11 @@ class Scheduler:
                 polling[index] = False
             spent = fiber.cpu_ns - used
             overspent = self._memory.charge(fiber.budgets, spent) if fiber.budgets else None
-            answers = self.loop_thread.account(
+            answers = self.loop_thread.record_slice(
                 fiber, spent, here=here, first=first, preempted=outcome == SPENT
             )
             if fiber.unchanged and fiber.cpu_ns > fiber.recount_at:
-                fiber.over = fiber.recount() or fiber.over
+                fiber.over = fiber.recount_dirty_pages() or fiber.over
             if fiber.over is not None:
                 fiber.reason = fiber.over
                 return self._finish(fiber, here=here)

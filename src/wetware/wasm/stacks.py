@@ -26,9 +26,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Limit
 from wetware.wasm import capi
-from wetware.wasm.hostcall import CURRENT
-from wetware.wasm.memories import ANONYMOUS, PROT_NONE, READ_WRITE, map_pages, protect, refusal, unmap
-from wetware.wasm.written_pages import PAGE
+from wetware.wasm.dirty_pages import PAGE
+from wetware.wasm.hostcall import CURRENT_FIBERS
+from wetware.wasm.memories import ANONYMOUS, PROT_NONE, READ_WRITE, map_pages, protect, unmap, wasmtime_error
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
@@ -121,7 +121,7 @@ class StackUsage:
         stacks = tuple(self._stacks)
         self.due_ns = process.cpu_ns + max(MEASURE_INTERVAL_NS, len(stacks) * MEASURE_INTERVAL_PER_STACK_NS)
         more = max(0, sum([stack.measure() for stack in stacks]) - FREE_BYTES) - self._charged
-        if more and process.take_memory(more):
+        if more and process.charge_memory(more):
             self._charged += more
         elif (excess := process.memory_bytes + more - process.max_memory) > 0:
             return Limit("memory", process.limits.memory + excess, process.limits.memory)
@@ -164,13 +164,13 @@ class Stacks:
         self._creator = ctypes.create_string_buffer(struct.pack("3Q", 0, new, 0))
         self.address = ctypes.addressof(self._creator)
 
-    def rest(self) -> None:
+    def free_pooled(self) -> None:
         """Free the pooled stacks."""
         while self._pool:
             with contextlib.suppress(IndexError):  # a runner has taken the last one
                 self._unmap(self._pool.pop())
 
-    __del__ = rest
+    __del__ = free_pooled
 
     def _unmap(self, top: int) -> None:
         unmap(top - self._size - PAGE, self._size + PAGE)
@@ -189,7 +189,7 @@ class Stacks:
 
     def _count(self, top: int) -> None:
         """Assign a stack to the process that this thread is polling."""
-        fiber: Any = CURRENT.get(get_ident())
+        fiber: Any = CURRENT_FIBERS.get(get_ident())
         stack, usage = _Stack(top, self._size), None
         if fiber is not None:
             usage = fiber.stacks = fiber.stacks or StackUsage()
@@ -207,7 +207,7 @@ class Stacks:
                 self._count(top)
             ctypes.memmove(out, struct.pack("Q", top) + self._functions, 24)
         except BaseException as error:  # noqa: BLE001 - invariant 3
-            return refusal(f"cannot allocate a stack: {error}")
+            return wasmtime_error(f"cannot allocate a stack: {error}")
         return 0
 
     def _get(self, top: int, size: int) -> int:

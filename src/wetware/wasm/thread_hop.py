@@ -23,7 +23,7 @@ from wetware.wasm.preemption import TICK_SECONDS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["Thresholds", "hop_of", "measured_hops"]
+__all__ = ["Thresholds", "measured_hops", "median_hop"]
 
 MIN_HOP_NS: Final = 6_000
 """The duration of a hop on a typical machine of 2024."""
@@ -67,7 +67,7 @@ class Thresholds(NamedTuple):
         )
 
 
-def hop_of(samples: Iterable[int]) -> int:
+def median_hop(samples: Iterable[int]) -> int:
     """Return the median of measured thread switch times in nanoseconds, clamped to a fixed range.
 
     See invariants 1 and 3 in the module docstring.

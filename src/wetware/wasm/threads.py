@@ -28,7 +28,7 @@ from wetware.errors import LimitError
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
 from wetware.wasm.memory_budget import ELEMENT_BYTES
-from wetware.wasm.memory_maps import MAPS, maps_for
+from wetware.wasm.memory_maps import MEMORY_MAP_BUDGET, memory_map_count
 from wetware.wasm.slices import BLOCKED, ENDED, SPENT
 from wetware.wasm.wasi.functions import EndOfProcess
 
@@ -120,7 +120,7 @@ class Threads:
         self._ready: deque[Thread] = deque()
         self._waiting: dict[Thread, None] = {}  # an ordered set
         self._parked: dict[int, dict[Thread, None]] = {}
-        self._maps_per_thread = maps_for(fiber.program.counts[2])
+        self._maps_per_thread = memory_map_count(fiber.program.counts[2])
         self._yield_lock = threading.Lock()
         self._yield_addresses: tuple[int, int, int] | None = None
 
@@ -147,15 +147,15 @@ class Threads:
         if (
             self.count >= MAX_THREADS
             or self.memory is None
-            or MAPS.used + self._maps_per_thread > MAPS.allowed * MAX_SHARE_OF_MAPS
+            or MEMORY_MAP_BUDGET.used + self._maps_per_thread > MEMORY_MAP_BUDGET.allowed * MAX_SHARE_OF_MAPS
             or fiber.memory_bytes + size + HEADROOM_BYTES > fiber.max_memory
-            or not fiber.take_memory(size)
+            or not fiber.charge_memory(size)
         ):
             return False
         try:
-            MAPS.take(self._maps_per_thread)
+            MEMORY_MAP_BUDGET.acquire(self._maps_per_thread)
         except LimitError:
-            fiber.take_memory(-size)
+            fiber.charge_memory(-size)
             return False
         self._yield_addresses = addresses
         self.current.child = thread = Thread(identifier, self.current, size)
@@ -417,6 +417,6 @@ class Threads:
         self._others.remove(thread)
         if self.exclusive is thread:
             self.exclusive = None
-        MAPS.give_back(self._maps_per_thread)
-        fiber.take_memory(-thread.charged_bytes)
+        MEMORY_MAP_BUDGET.release(self._maps_per_thread)
+        fiber.charge_memory(-thread.charged_bytes)
         self._load(self.main)

@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeVar, Unpack
 
 from wetware.base.renamed import renamed_keywords
-from wetware.base.text import without_mark
+from wetware.base.text import strip_bom
 from wetware.client.core.placement import Condition
 from wetware.errors import LocalError, RemoteError
 from wetware.kv.client import Store
@@ -467,7 +467,7 @@ async def _with_packages(program: str | Path | bytes) -> str | Path | bytes:
     if isinstance(program, bytes) or Path(program).suffix != ".py":
         return program
     try:
-        source = without_mark(await asyncio.to_thread(Path(program).read_bytes))
+        source = strip_bom(await asyncio.to_thread(Path(program).read_bytes))
     except OSError:  # loading the program reports it
         return program
     if b"///" not in source:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
     from contextlib import AbstractContextManager
 
-    from wetware.sandbox.tracing import Traced
+    from wetware.sandbox.tracing import TracedSpan
     from wetware.work.core.records import RecordKey
 
 __all__ = ["task_span", "trace_submission"]
@@ -33,7 +33,7 @@ def trace_submission(queue: str, kind: str, keys: Collection[str]) -> Iterator[d
         yield {f"{kind}{key}": link for key in keys} if link else {}
 
 
-def task_span(place: RecordKey, runs: AttemptHistory) -> AbstractContextManager[Traced | None]:
+def task_span(place: RecordKey, runs: AttemptHistory) -> AbstractContextManager[TracedSpan | None]:
     """Return the tracing span for the last attempt in `runs`."""
     number = runs.attempts[-1][0] if runs.attempts else 1
     return traced_task(place.name, runs.trace, {"messaging.message.id": place.key, "wetware.attempt": number})

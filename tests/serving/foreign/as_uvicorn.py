@@ -19,7 +19,7 @@ from wetware.guest.serving import server  # noqa: E402
 from wetware.guest.serving.stream import RequestStream  # noqa: E402
 from wetware.serving.connection import HttpConnection  # noqa: E402
 from wetware.serving.settings import Serve  # noqa: E402
-from wetware.serving.wire.records import OPEN, REQUEST  # noqa: E402
+from wetware.serving.wire.records import REQUEST, WEBSOCKET_OPEN  # noqa: E402
 from wetware.serving.worker import Worker  # noqa: E402
 
 
@@ -31,7 +31,9 @@ class Program(server._Server):
         self._state = state
         self._end = asyncio.get_running_loop().create_future()
         self._begin_work = begin
-        self._stream = self.stream = RequestStream({REQUEST: self._request, OPEN: self._socket}, lambda: None)
+        self._stream = self.stream = RequestStream(
+            {REQUEST: self._request, WEBSOCKET_OPEN: self._socket}, lambda: None
+        )
 
     def _begin(self, number, exchange, work):
         self._stream.exchanges[number] = exchange
@@ -133,7 +135,7 @@ class Protocol(asyncio.Protocol):
         self._arrived = arrived
 
     def feed(self, content):
-        self._program.stream.give(content)
+        self._program.stream.feed(content)
 
     def _leave(self):
         out = self._program.stream.out

@@ -60,7 +60,7 @@ class MemoryLink(Link):
         elif self._other is None:
             self.ended("the other end has closed the connection")
 
-    def shut(self) -> None:
+    def close_gracefully(self) -> None:
         """Disconnect; the other end still reads what was sent."""
         other, self._other = self._other, None
         if other is not None:
@@ -123,12 +123,12 @@ class Pipe(Link):
         """
         if not self._shut:
             self._process_input(self.peer.feed, data)
-        return not self._shut and (not self.peer.held or self.wants_more)
+        return not self._shut and (not self.peer.held or self.should_read)
 
     @property
     def accepts_input(self) -> bool:
         """Whether `feed` accepts bytes now."""
-        return not self._shut and self.wants_more
+        return not self._shut and self.should_read
 
     @property
     def waiting(self) -> int:
@@ -161,12 +161,12 @@ class Pipe(Link):
             self._full = True
             self.peer.encoder.probe = self._held.__len__
 
-    def steer(self) -> None:
+    def update_flow_control(self) -> None:
         was_open, self._open = self._open, self.accepts_input
         if self._open and not was_open:
             self._changed()
 
-    def shut(self) -> None:
+    def close_gracefully(self) -> None:
         """Stop reading, and pass the queued bytes to `put`."""
         if not self._shut:
             self._shut = True

@@ -25,7 +25,7 @@ import weakref
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp import client, hooks
-from wetware.capnp.pending import set_shortcut
+from wetware.capnp.pending import set_inline_waiter
 from wetware.capnp.rpc.core.agenda import CallbackQueue
 from wetware.capnp.rpc.core.capability import Cap
 from wetware.capnp.rpc.core.local import LocalCall, LocalCap
@@ -224,5 +224,5 @@ def _write_before_waiting(_answer: hooks.Answer) -> None:
         runner.turns.flush_if_idle()
 
 
-set_shortcut(_write_before_waiting)
+set_inline_waiter(_write_before_waiting)
 client.set_server_hook(hook_for)

@@ -120,7 +120,7 @@ class Link:
         """Write bytes to the transport."""
         raise NotImplementedError
 
-    def shut(self) -> None:
+    def close_gracefully(self) -> None:
         """Stop reading, and close the transport once its buffer is flushed."""
         raise NotImplementedError
 
@@ -132,7 +132,7 @@ class Link:
         """Pass received bytes to the core, and run the resulting callbacks."""
         turns = self.runner.turns
         within, turns.reading = turns.reading, True
-        self._handling = True  # `_after` writes the output
+        self._handling = True  # `_schedule_next_step` writes the output
         try:
             try:
                 more = give(what, 0 if self.blocked else self.options.messages_per_turn)
@@ -141,7 +141,7 @@ class Link:
             if more:
                 # the remaining messages wait for the next turn, so that other connections get theirs
                 turns.last = False
-            self._after(more=more)
+            self._schedule_next_step(more=more)
         finally:
             turns.reading = within
             if not within:
@@ -154,7 +154,7 @@ class Link:
         return bool(encoder.backlog) and encoder.queued_result_bytes > self.options.limits.pause_bytes
 
     @property
-    def wants_more(self) -> bool:
+    def should_read(self) -> bool:
         """Whether the transport should keep reading."""
         held = self.peer.held
         return not held or held <= (self.options.limits.send_bytes if self.blocked else _MAX_QUEUED_BYTES)
@@ -164,18 +164,18 @@ class Link:
         if self.peer.held and not self._work_scheduled and not self.blocked:
             self._work_scheduled = True
             self.runner.loop.call_soon(self._process_queued)
-        self.steer()
+        self.update_flow_control()
 
     def ended(self, why: str) -> None:
         """Handle the end of the incoming stream."""
         self.peer.end(why)
         self.flush()
-        self.shut()
+        self.close_gracefully()
         if not self.closed.done():
             self.closed.set_result(None)
 
-    def steer(self) -> None:
-        """Pause or resume reading according to `wants_more`."""
+    def update_flow_control(self) -> None:
+        """Pause or resume reading according to `should_read`."""
 
     # --- turns
 
@@ -189,7 +189,7 @@ class Link:
         self._flush_scheduled = False
         self.flush()
 
-    def _after(self, *, more: bool) -> None:
+    def _schedule_next_step(self, *, more: bool) -> None:
         peer = self.peer
         if peer.encoder.urgent:
             self.flush()
@@ -204,7 +204,7 @@ class Link:
             if not self._work_scheduled and not self.blocked:
                 self._work_scheduled = True
                 self.runner.loop.call_soon(self._process_queued)
-            self.steer()
+            self.update_flow_control()
 
     def _process_queued(self) -> None:
         self._work_scheduled = False
@@ -215,9 +215,9 @@ class Link:
             more = self.peer.process_queued(self.options.messages_per_turn)
         finally:
             self._handling = False
-        self._after(more=more)
+        self._schedule_next_step(more=more)
         if not more:
-            self.steer()
+            self.update_flow_control()
 
     def flush(self) -> None:
         """Write the queued output."""
@@ -393,17 +393,17 @@ class StreamLink(Link):
                 for piece in pieces:
                     transport.write(piece)
 
-    def shut(self) -> None:
+    def close_gracefully(self) -> None:
         """Close once everything is written."""
         # only once: after a second close, asyncio's TLS transport fails on every method
         if self._transport is not None and not self._transport.is_closing():
             self._transport.close()
 
-    def steer(self) -> None:
+    def update_flow_control(self) -> None:
         transport = self._transport
         if transport is None or transport.is_closing():
             return
-        wanted = self.wants_more
+        wanted = self.should_read
         if wanted != self._reading:
             self._reading = wanted
             if wanted:
@@ -481,7 +481,7 @@ class StreamLink(Link):
                     # let the peer read everything and close first; closing now could reset data in flight
                     transport.write_eof()
                 else:
-                    self.shut()
+                    self.close_gracefully()
                 await asyncio.shield(self.closed)
         except (TimeoutError, OSError):
             pass

@@ -94,7 +94,7 @@ class WriteBatcher:
                     break
         finally:
             self.reading = False
-            callbacks.hand_back()
+            callbacks.reschedule_on_loop()
 
     def write_soon(self, connection: _Flushable) -> None:
         """Schedule a write of a connection's pending output. A connection calls this once per flush."""

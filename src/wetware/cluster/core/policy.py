@@ -40,7 +40,7 @@ from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from wetware.base.renamed import FORMER_LEASH_RULES, with_current_names
-from wetware.base.text import toml
+from wetware.base.text import parse_toml
 from wetware.base.units import parse_duration, parse_size
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, RemoteError
@@ -199,7 +199,7 @@ class Policy:
         Raises:
             LocalError: the policy is invalid; the message names the entry.
         """
-        tree = toml(text)
+        tree = parse_toml(text)
         _check_keys("the policy", tree, {"login", "accounts"})
         login = _table("login", tree.get("login", {}))
         _check_keys("[login]", login, {"policy", "grant", "limits", "leash"})

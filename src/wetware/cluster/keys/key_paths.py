@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.base.private_directory import private_directory, xdg_directory
 from wetware.base.secret_files import read_private, write_private
-from wetware.base.text import decoded, numbered_lines
+from wetware.base.text import decode_text, numbered_lines
 from wetware.cluster.keys.cluster_key import ClusterKey, KeyRing
 from wetware.cluster.keys.key_file import load_or_create_key
 from wetware.errors import LocalError
@@ -66,7 +66,7 @@ def load_ring(path: Path) -> KeyRing:
         LocalError: the file cannot be read, others could read it, or it is damaged.
     """
     keys = []
-    for number, line in numbered_lines(decoded(read_private(path), str(path))):
+    for number, line in numbered_lines(decode_text(read_private(path), str(path))):
         try:
             keys.append(ClusterKey.parse(line))
         except LocalError as error:

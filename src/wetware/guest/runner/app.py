@@ -135,7 +135,7 @@ import typing  # noqa: E402
 import warnings  # noqa: E402
 
 import wetware.guest.functions  # noqa: E402 - as the next but one
-import wetware.guest.serving.rehearsal  # noqa: E402 - as the next
+import wetware.guest.serving.warm_up  # noqa: E402 - as the next
 import wetware.guest.session  # noqa: E402 - 70 ms, which no process has to spend
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
@@ -145,16 +145,16 @@ from wetware.guest.runner import (  # noqa: E402
     heap,
     hints,
     key_derivation,
-    lasting,
     os_functions,
+    permanent_objects,
     preload,
     time_format,
     time_zone,
 )
-from wetware.guest.runner.adapted import ADAPTED, ADAPTED_STANDARD  # noqa: E402
 from wetware.guest.runner.ending import end_program  # noqa: E402
 from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
+from wetware.guest.runner.package_patches import ADAPTED_STANDARD, MODULE_PATCHES  # noqa: E402
 from wetware.guest.runner.report import report, watch_warnings  # noqa: E402
 
 _HERE_IN_TRACEBACKS = _collect.__code__.co_filename
@@ -172,7 +172,7 @@ os_functions.install()
 threads.install()
 time_format.install()
 time_zone.install()
-SNAPSHOT_IMPORTER.adapted.update(os_functions.ADAPTED)
+SNAPSHOT_IMPORTER.adapted.update(os_functions.MODULE_PATCHES)
 SNAPSHOT_IMPORTER.adapted.update(ADAPTED_STANDARD)
 
 
@@ -243,8 +243,8 @@ class _ProgramImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoader
         assert module.__spec__ is not None
         name = module.__spec__.name
         exec(self.get_code(name), module.__dict__)  # noqa: S102 - this is what importing is
-        if name in ADAPTED:
-            ADAPTED[name](module)
+        if name in MODULE_PATCHES:
+            MODULE_PATCHES[name](module)
 
     def get_data(self, path: str) -> bytes:
         """Read a file of the program, for `pkgutil.get_data`."""
@@ -314,13 +314,17 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
     def _load(self, files: list[tuple[str, str]], main: str, name: str) -> None:
         _finish_building()  # in case the builder did not trigger it
         contents = {path: content.encode("latin-1") for path, content in files}
-        imports = contents.pop(preload.LIST, b"").decode().split()
+        imports = contents.pop(preload.PRELOAD_LIST_FILE, b"").decode().split()
         loader = _ProgramImporter(contents, main, name)
         # Search `sys.path` last: it can lead to granted directories, which must not shadow the program's
         # modules.
         sys.meta_path.remove(SNAPSHOT_IMPORTER)
         before = sys.meta_path.index(importlib.machinery.PathFinder)
-        sys.meta_path[before:before] = [*extensions.linked(contents), loader, SNAPSHOT_IMPORTER]
+        sys.meta_path[before:before] = [
+            *extensions.native_module_finders(contents),
+            loader,
+            SNAPSHOT_IMPORTER,
+        ]
         if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
             sys.path.append(os.path.abspath(name))  # noqa: PTH100 - as above
         if imports:
@@ -355,7 +359,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             return 1, True
         _seed()
         preload.refresh()
-        hints.address(reader)
+        hints.set_audience(reader)
         sys.argv = arguments
         if environment:
             os.environ.update(environment)
@@ -393,7 +397,7 @@ def _run_main(loader: _ProgramImporter, program: list[ModuleType], serve: str) -
     if serve:
         server = wetware.guest.serving.server
         server.serve(server.find_application(serve, module))
-    return wetware.guest.snippets.rests()
+    return wetware.guest.snippets.is_persistent()
 
 
 def _outcome(work: Callable[[], bool]) -> tuple[int, bool] | None:
@@ -436,7 +440,7 @@ def _warm_up() -> None:
 
 _warm_up()
 wetware.guest.snippets.prepare()
-wetware.guest.serving.rehearsal.rehearse()
+wetware.guest.serving.warm_up.warm_up()
 
 # The builder captures `random.seed`, and calls it at the start of each process. The real function would make
 # twenty host calls there, so hide it during the build.
@@ -469,7 +473,7 @@ def _freeze_heap() -> None:
     The garbage collector writes to every object that it visits, so the snapshot's objects are frozen.
     """
     gc.collect()
-    lasting.note()
+    permanent_objects.record_permanent_objects()
     heap.fill_holes()
     gc.freeze()
 

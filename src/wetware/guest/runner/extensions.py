@@ -13,13 +13,13 @@ from collections.abc import Iterable, Sequence
 from types import ModuleType
 from typing import Any, Final
 
-__all__ = ["linked"]
+__all__ = ["native_module_finders"]
 
 SUFFIXES: Final = (".cpython-314-wasm32-wasi.so", ".abi3.so")
 """The file name suffixes of native modules."""
 
 
-def linked(files: Iterable[str]) -> list[Extensions]:
+def native_module_finders(files: Iterable[str]) -> list[Extensions]:
     """Return a list with the finder for a program's native modules.
 
     The list is empty if it has none, so that other imports are not slowed down.

@@ -20,7 +20,7 @@ from wetware.guest import display
 if TYPE_CHECKING:
     from types import FrameType, ModuleType
 
-__all__ = ["ADAPTED"]
+__all__ = ["MODULE_PATCHES"]
 
 _NON_DRAWING_FUNCTIONS: Final = frozenset({"gca", "savefig"})
 """The functions of pyplot that use the current figure, but do not start a plot."""
@@ -100,7 +100,7 @@ def _adapt_pillow(module: ModuleType) -> None:
     module.Image.show = display.show
 
 
-ADAPTED: Final = {
+MODULE_PATCHES: Final = {
     "matplotlib.axes._axes": _adapt_axes,
     "matplotlib.figure": _adapt_figure,
     "matplotlib.pyplot": _adapt_pyplot,

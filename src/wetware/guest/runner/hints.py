@@ -23,7 +23,7 @@ from types import TracebackType
 from wetware.base.package_extras import EXTRAS
 from wetware.errors import LocalError
 
-__all__ = ["AWAIT_HINT", "address", "hint"]
+__all__ = ["AWAIT_HINT", "hint", "set_audience"]
 
 AWAIT_HINT = "a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
@@ -40,7 +40,7 @@ _NO_THREAD = "can't start new thread"
 _NULL_CAPABILITY = re.compile(r"^the capability (\w+) is null")
 _PROMISE = re.compile(r"'\w+_Promise' object|'coroutine' object")
 _NOT_GRANTED = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
-_NO_TEMPORARY = "No usable temporary directory"
+_NO_TEMP_DIR_MESSAGE = "No usable temporary directory"
 _NO_DATABASE = re.compile("^(unable to open database file|attempt to write a readonly database)$")
 
 
@@ -52,7 +52,7 @@ _reader = ["shell", ""]
 _HintByAudience = dict[str, str]
 _ALL_AUDIENCES = ("shell", "python", "snippet", "agent")
 
-_NETWORK: _HintByAudience = {
+_NETWORK_HINTS: _HintByAudience = {
     "shell": "a guest can connect only to granted hosts, and cannot listen: --http HOST gives it HTTP, "
     "--connect HOST:PORT any other connection",
     "cluster": "a guest can connect only to granted hosts, and cannot listen: --network gives it the hosts "
@@ -66,14 +66,14 @@ _NETWORK: _HintByAudience = {
     "gives them HTTP, `ww mcp --connect HOST:PORT` any other connection",
 }
 _THREAD_LIMITS = "each thread needs about 1 MiB of the memory limit, and a guest can have at most 512"
-_THREAD: _HintByAudience = {
+_THREAD_HINTS: _HintByAudience = {
     "shell": f"{_THREAD_LIMITS}: start fewer threads, or raise --memory",
     **dict.fromkeys(
         ("python", "snippet"), f"{_THREAD_LIMITS}: start fewer threads, or raise Limits(memory=…)"
     ),
     "agent": f"{_THREAD_LIMITS}: start fewer threads, or use a ThreadPoolExecutor",
 }
-_SIGNAL: _HintByAudience = {
+_SIGNAL_HINTS: _HintByAudience = {
     "shell": "a guest gets no signals and has no alarm: use asyncio.timeout() to limit an operation, and "
     "--deadline to limit the program",
     **dict.fromkeys(
@@ -88,7 +88,7 @@ _SCRYPT: _HintByAudience = dict.fromkeys(
     "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
     'generate_password_hash takes method="pbkdf2")',
 )
-_PROCESS: _HintByAudience = {
+_SUBPROCESS_HINTS: _HintByAudience = {
     "shell": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
     "executor of its session (--grant executor)",
     "python": "a guest cannot start native programs: spawn WebAssembly or Python programs with the "
@@ -96,7 +96,7 @@ _PROCESS: _HintByAudience = {
     "snippet": "a snippet cannot start native programs: pass it a function that does what it needs, "
     'capabilities={"name": function}',
 }
-_INPUT: _HintByAudience = {
+_INPUT_HINTS: _HintByAudience = {
     "shell": "a program has no input by default: --stdin connects it to this terminal or pipe",
     "python": 'a program has no input by default: pass stdin=b"…", or stdin="inherit"',
     "snippet": 'there is no more input: stdin="…" gives it to the snippet',
@@ -108,7 +108,7 @@ _TEMP_DIR_HINTS: _HintByAudience = {
     "python": "a guest has no temporary directory of its own: give it one with "
     'dirs=[Dir("HOST", "/tmp", writable=True)]',
 }
-_NO_FILE: _HintByAudience = {
+_MISSING_FILE_HINTS: _HintByAudience = {
     "shell": "a guest sees only the files of granted directories: --dir HOST:GUEST gives it one",
     "python": 'a guest sees only the files of granted directories: dirs=[Dir("HOST", "GUEST")] gives it one',
     "snippet": 'a snippet has only the files that it is given: files={"NAME": content}, or '
@@ -135,7 +135,7 @@ _NOT_WRITABLE_HINTS: _HintByAudience = {
     'dirs=[Dir("HOST", "/data", writable=True)] gives it one',
 }
 """The hints for a write outside any writable directory."""
-_OWN_FILE: _HintByAudience = {
+_PROGRAM_FILE_HINTS: _HintByAudience = {
     "shell": "a program's own files cannot be changed: --dir HOST:/data:rw gives it a directory to write to",
     "cluster": "a program's own files cannot be changed: --volume VOLUME:/data:rw gives it one that can",
     "python": "a program's own files cannot be changed: "
@@ -222,7 +222,7 @@ _SQLITE_HINTS = {
 _TOO_LARGE = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
-def address(reader: str) -> None:
+def set_audience(reader: str) -> None:
     """Set the audience of this process's hints.
 
     Args:
@@ -295,7 +295,7 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, ModuleNotFoundError) or own:
         return None
     if top in {"_posixsubprocess", "_multiprocessing"}:
-        return _for_audience(_PROCESS, files)
+        return _for_audience(_SUBPROCESS_HINTS, files)
     if top == "wetware":
         if files:
             return f"this program runs others, and so belongs outside of a sandbox: python {sys.argv[0]}"
@@ -364,7 +364,7 @@ def _missing_package(module: str, package: str, files: Collection[str]) -> str:
 
 
 # --- features that a sandbox lacks ---
-def _charts(error: BaseException, files: Collection[str]) -> str | None:
+def _chart_hint(error: BaseException, files: Collection[str]) -> str | None:
     of_pandas = isinstance(error, ImportError) and str(error).startswith(
         "matplotlib is required for plotting"
     )
@@ -373,28 +373,28 @@ def _charts(error: BaseException, files: Collection[str]) -> str | None:
     return _with_extra("matplotlib", "matplotlib", files)
 
 
-def _network(error: BaseException, files: Collection[str]) -> str | None:
+def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError) or isinstance(error, ConnectionError | TimeoutError):
         return None
     if error.filename is None and _traceback_includes(error, _SOCKETS):
-        return _for_audience(_NETWORK, files)
+        return _for_audience(_NETWORK_HINTS, files)
     return None
 
 
-def _threads(error: BaseException, files: Collection[str]) -> str | None:
+def _thread_hint(error: BaseException, files: Collection[str]) -> str | None:
     return (
-        _for_audience(_THREAD, files)
+        _for_audience(_THREAD_HINTS, files)
         if isinstance(error, RuntimeError) and _NO_THREAD in str(error)
         else None
     )
 
 
-def _signals(error: BaseException, files: Collection[str]) -> str | None:
+def _signal_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "module 'signal' has no attribute" in str(error)
-    return _for_audience(_SIGNAL, files) if missing else None
+    return _for_audience(_SIGNAL_HINTS, files) if missing else None
 
 
-def _word_size(error: BaseException, _files: Collection[str]) -> str | None:
+def _word_size_hint(error: BaseException, _files: Collection[str]) -> str | None:
     if not isinstance(error, OverflowError) or not _TOO_LARGE.search(str(error)):
         return None
     return (
@@ -403,28 +403,28 @@ def _word_size(error: BaseException, _files: Collection[str]) -> str | None:
     )
 
 
-def _scrypt(error: BaseException, files: Collection[str]) -> str | None:
+def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "'hashlib' has no attribute 'scrypt'" in str(error)
     return _for_audience(_SCRYPT, files) if missing else None
 
 
-def _processes(error: BaseException, files: Collection[str]) -> str | None:
+def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None:
     unable = isinstance(error, OSError | NotImplementedError) or "module 'os' has no attribute" in str(error)
     called = isinstance(error, AttributeError) and _PROCESS_CALLS.search(str(error))
     return (
-        _for_audience(_PROCESS, files)
+        _for_audience(_SUBPROCESS_HINTS, files)
         if called or (unable and _traceback_includes(error, _PROCESSES))
         else None
     )
 
 
-def _input(error: BaseException, files: Collection[str]) -> str | None:
+def _input_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, EOFError) and "EOF when reading a line" in str(error)
-    return _for_audience(_INPUT, files) if missing and (not files or _reader[1]) else None
+    return _for_audience(_INPUT_HINTS, files) if missing and (not files or _reader[1]) else None
 
 
 # --- files ---
-def _database(error: BaseException, files: Collection[str]) -> str | None:
+def _database_hint(error: BaseException, files: Collection[str]) -> str | None:
     """Return a hint for an SQLite error, whose own message does not name the database file.
 
     Such errors also come from `dbm` and `shelve`.
@@ -436,10 +436,10 @@ def _database_feature(error: BaseException, _files: Collection[str]) -> str | No
     return _SQLITE_HINTS.get(str(error)) if type(error).__module__ == "sqlite3" else None
 
 
-def _no_file(error: BaseException, files: Collection[str]) -> str | None:
+def _missing_file_hint(error: BaseException, files: Collection[str]) -> str | None:
     if not isinstance(error, OSError):
         return None
-    if _NO_TEMPORARY in str(error):
+    if _NO_TEMP_DIR_MESSAGE in str(error):
         return _for_audience(_TEMP_DIR_HINTS, files)
     name = error.filename
     if isinstance(name, bytes):
@@ -454,7 +454,7 @@ def _no_file(error: BaseException, files: Collection[str]) -> str | None:
                 f'Path(__file__).parent / "{inner}"'
             )
         if name.startswith("/") or _audience(files) not in {"shell", "cluster"}:
-            variants = _for_audience(_NO_FILE, files)
+            variants = _for_audience(_MISSING_FILE_HINTS, files)
             return variants and variants.replace('"NAME"', f'"{inner}"')
         return (
             "a guest sees only the files of granted directories, and has no current directory: "
@@ -462,7 +462,7 @@ def _no_file(error: BaseException, files: Collection[str]) -> str | None:
         )
     if error.errno == errno.EROFS:
         exists = os.path.exists(name)  # noqa: PTH110 - avoids importing pathlib
-        return _for_audience(_OWN_FILE if exists else _NOT_WRITABLE_HINTS, files)
+        return _for_audience(_PROGRAM_FILE_HINTS if exists else _NOT_WRITABLE_HINTS, files)
     if isinstance(error, PermissionError) and "a guest has" not in str(error):
         return _for_audience(_READ_ONLY_HINTS, files)
     return None
@@ -495,18 +495,18 @@ def _forgotten_await(error: BaseException, _files: Collection[str]) -> str | Non
 
 
 _RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
-    _charts,
+    _chart_hint,
     _missing_module,
-    _threads,
-    _processes,
-    _signals,
-    _scrypt,
-    _word_size,
-    _input,
-    _network,
-    _database,
+    _thread_hint,
+    _subprocess_hint,
+    _signal_hint,
+    _scrypt_hint,
+    _word_size_hint,
+    _input_hint,
+    _network_hint,
+    _database_hint,
     _database_feature,
-    _no_file,
+    _missing_file_hint,
     _null_capability,
     _forgotten_await,
 )

@@ -15,9 +15,9 @@ from typing import Any, Final
 from wetware.guest import host
 from wetware.guest.runner.file_control import command, open_special
 
-__all__ = ["ADAPTED", "install", "restore_umask"]
+__all__ = ["MODULE_PATCHES", "install", "restore_umask"]
 
-ITSELF: Final = "./."
+REOPEN_PATH: Final = "./."
 """The special path, relative to an open file, that makes the host reopen it (`wasi2/filesystem.py`)."""
 _BLOCK_BYTES: Final = 512
 _DEFAULT_UMASK: Final = 0o022
@@ -29,13 +29,13 @@ def _duplicate(fd: int, /) -> int:
     """Emulate `os.dup` for files and pipes. The new descriptor starts at the same offset, but has its own."""
     mode = os.fstat(fd).st_mode
     if stat.S_ISFIFO(mode):
-        new = _wasi_open(ITSELF, os.O_RDWR | os.O_APPEND, dir_fd=fd)
+        new = _wasi_open(REOPEN_PATH, os.O_RDWR | os.O_APPEND, dir_fd=fd)
         _wasi_set_blocking(new, os.get_blocking(fd))
         return new
     if not stat.S_ISREG(mode):
         raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files and pipes")
     offset = os.lseek(fd, 0, os.SEEK_CUR)
-    new = os.open(ITSELF, os.O_RDWR, dir_fd=fd)
+    new = os.open(REOPEN_PATH, os.O_RDWR, dir_fd=fd)
     os.lseek(new, offset, os.SEEK_SET)
     return new
 
@@ -157,7 +157,7 @@ def _warn_about_locales(module: Any) -> None:
     module._setlocale = setlocale  # noqa: SLF001 - as above
 
 
-ADAPTED: Final = {"getpass": _default_user, "locale": _warn_about_locales}
+MODULE_PATCHES: Final = {"getpass": _default_user, "locale": _warn_about_locales}
 """Changes to standard modules that are applied when they are imported, by module name."""
 
 
@@ -179,6 +179,6 @@ def install() -> None:
         supported.update([access] if _wasi_access in supported else [])
     if "shutil" in sys.modules:  # it defines `disk_usage` only if it finds `os.statvfs` at its import
         importlib.reload(sys.modules["shutil"])
-    for name, adapt in ADAPTED.items():
+    for name, adapt in MODULE_PATCHES.items():
         if name in sys.modules:
             adapt(sys.modules[name])

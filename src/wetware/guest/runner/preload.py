@@ -20,9 +20,9 @@ from typing import Any, Final
 
 from wetware.guest.runner.integer_width import warn_of_32_bit_numpy
 
-__all__ = ["LIST", "import_all", "refresh", "renew"]
+__all__ = ["PRELOAD_LIST_FILE", "import_all", "refresh", "reseed"]
 
-LIST: Final = ".imports"
+PRELOAD_LIST_FILE: Final = ".imports"
 """The file in a program that lists the modules to preload, one per line."""
 
 _fork_hooks: Final[list[Callable[[], object]]] = []
@@ -67,11 +67,11 @@ def _register(*, after_in_child: Callable[[], object] | None = None, **_others: 
 def refresh() -> None:
     """Reset the per-process state of preloaded modules, if there are any."""
     if _imported:
-        renew()
+        reseed()
         warn_of_32_bit_numpy()  # the warning at its import was discarded
 
 
-def renew() -> None:
+def reseed() -> None:
     """Give this process its own UUID node id and random number generators, as after a fork."""
     for function in _fork_hooks:
         with contextlib.suppress(Exception):  # `os.fork` also ignores errors in hooks

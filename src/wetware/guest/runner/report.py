@@ -23,7 +23,7 @@ __all__ = ["report", "restore_reserve", "watch_warnings"]
 
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
-    *("guest/interruption.py", "guest/moving.py"),
+    *("guest/interruption.py", "guest/snapshot_resources.py"),
     *("guest/runner/file_control.py", "guest/runner/os_functions.py"),
 )
 """Modules of wetware that raise errors on behalf of a snippet."""

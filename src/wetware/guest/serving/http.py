@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest.serving.stream import Window
 from wetware.serving.wire.records import (
-    ANSWER,
-    BEGIN,
+    BODY_CHUNK,
     FAILED,
     HEADER,
+    LAST_BODY_CHUNK,
     LENGTH,
-    PART,
-    PIECE,
+    MAX_CHUNK_BYTES,
+    RESPONSE,
+    RESPONSE_START,
     STATUS,
-    TAKEN,
-    WHOLE,
-    WINDOW,
+    WINDOW_BYTES,
+    WINDOW_UPDATE,
 )
 
 if TYPE_CHECKING:
@@ -94,24 +94,24 @@ class HttpExchange:
         self.ended = False
 
     # --- from the host
-    def more(self, body: bytes, more: bool) -> None:
+    def on_data(self, body: bytes, more: bool) -> None:
         self._body += body
         self._more = more
         self._wake_receiver()
 
-    def gone(self, *_record: Any) -> None:
+    def on_disconnect(self, *_record: Any) -> None:
         self._gone = True
         self._wake_receiver()
         if self._window is not None:
-            self._window.give(1 << 62)
+            self._window.release(1 << 62)
 
-    def left(self) -> None:
+    def on_half_close(self) -> None:
         self._half_closed = True
         self._wake_receiver()
 
-    def taken(self, count: int) -> None:
+    def on_window_update(self, count: int) -> None:
         if self._window is not None:
-            self._window.give(count)
+            self._window.release(count)
 
     def _wake_receiver(self) -> None:
         if self._changed is not None and not self._changed.done():
@@ -125,7 +125,7 @@ class HttpExchange:
             if not self._read and (self._body or not self._more):
                 body, self._body = self._body, b""
                 if self._more:
-                    self._stream.say(TAKEN, self._number, LENGTH.pack(len(body)))
+                    self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH.pack(len(body)))
                 else:
                     self._read = True
                 return {"type": "http.request", "body": body, "more_body": self._more}
@@ -133,7 +133,7 @@ class HttpExchange:
                 return _DISCONNECT
             if self._more and not self._body_requested:
                 self._body_requested = True
-                self._stream.say(TAKEN, self._number, LENGTH.pack(0))
+                self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH.pack(0))
             if self._changed is None or self._changed.done():
                 self._changed = asyncio.get_running_loop().create_future()
             await asyncio.shield(self._changed)
@@ -144,14 +144,14 @@ class HttpExchange:
             body, more = message.get("body", b""), message.get("more_body", False)
             if self.ended:
                 raise RuntimeError("the response is already complete")
-            if self.begun or len(body) > PIECE:
+            if self.begun or len(body) > MAX_CHUNK_BYTES:
                 await self._send_chunks(body, more=more)
                 return
             # Fast path: most responses fit in one record.
             self._stream.out.append(
                 HEADER.pack(
                     4 + len(self._head) + len(body),
-                    BEGIN if more else ANSWER,
+                    RESPONSE_START if more else RESPONSE,
                     self._number,
                 )
                 + STATUS.pack(self._status, len(self._head))
@@ -160,7 +160,7 @@ class HttpExchange:
             )
             self.begun = True
             if more:
-                self._window = Window(WINDOW - len(body))
+                self._window = Window(WINDOW_BYTES - len(body))
             else:
                 self._end()
         elif kind == "http.response.start" and not self._status:
@@ -173,25 +173,27 @@ class HttpExchange:
         stream, number = self._stream, self._number
         if not self.begun:
             self.begun = True
-            self._window = Window(WINDOW)
-            stream.say(BEGIN, number, STATUS.pack(self._status, len(self._head)) + self._head)
+            self._window = Window(WINDOW_BYTES)
+            stream.send_record(
+                RESPONSE_START, number, STATUS.pack(self._status, len(self._head)) + self._head
+            )
         window = self._window
         assert window is not None
         view = memoryview(body)
-        while len(view) > PIECE or (more and view):
-            chunk = view[:PIECE]
+        while len(view) > MAX_CHUNK_BYTES or (more and view):
+            chunk = view[:MAX_CHUNK_BYTES]
             try:
-                await window.take(len(chunk))
+                await window.acquire(len(chunk))
             except asyncio.CancelledError:
                 self.fail()  # a later chunk would follow a gap in the body
                 raise
             if self._gone:
                 break
-            stream.say(PART, number, bytes(chunk))
-            view = view[PIECE:]
+            stream.send_record(BODY_CHUNK, number, bytes(chunk))
+            view = view[MAX_CHUNK_BYTES:]
         if not more:
             if not self._gone:
-                stream.say(WHOLE, number, bytes(view))
+                stream.send_record(LAST_BODY_CHUNK, number, bytes(view))
             self._end()
 
     def _end(self) -> None:
@@ -203,5 +205,5 @@ class HttpExchange:
         """Report a failure to the host if the application returned without completing its response."""
         if not self.ended:
             if not self._gone:
-                self._stream.say(FAILED, self._number)
+                self._stream.send_record(FAILED, self._number)
             self._end()

@@ -13,7 +13,7 @@ from wetware.guest.runner.report import report
 from wetware.guest.serving.http import HttpExchange
 from wetware.guest.serving.stream import RequestStream
 from wetware.guest.serving.websocket import SocketExchange
-from wetware.serving.wire.records import OPEN, READY, REQUEST
+from wetware.serving.wire.records import READY, REQUEST, WEBSOCKET_OPEN
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -70,11 +70,13 @@ class _Server:
         assert isinstance(loop, GuestLoop)
         self._loop = loop
         self._end = loop.create_future()
-        self._stream = stream = RequestStream({REQUEST: self._request, OPEN: self._socket}, self._stop)
+        self._stream = stream = RequestStream(
+            {REQUEST: self._request, WEBSOCKET_OPEN: self._socket}, self._stop
+        )
         loop.serve(stream)
         lifespan = _Lifespan(self._application, self._state)
         await lifespan.start()
-        stream.say(READY, 0)
+        stream.send_record(READY, 0)
         await self._end
         while self._tasks:
             await asyncio.wait(self._tasks)

@@ -3,7 +3,7 @@
 Invariants:
 
 1. All responses from one loop iteration are sent in the host call that fetches the next requests.
-2. A request's task starts eagerly inside `give`, and runs until it first waits. So most responses are ready
+2. A request's task starts eagerly inside `feed`, and runs until it first waits. So most responses are ready
    when the loop next polls the host.
 3. If the host's buffer is full, outgoing records are held here, and the bodies behind them wait (`WINDOW`).
 """
@@ -17,17 +17,17 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.guest import host
 from wetware.serving.wire.records import (
-    GONE,
+    ALL_RECORDS_READ,
+    BODY_CHUNK,
+    CLIENT_DISCONNECTED,
+    CLIENT_HALF_CLOSED,
     HEADER,
-    LEFT,
     LENGTH,
-    MORE,
-    OPEN,
-    PART,
-    READ,
     REQUEST,
     STOP,
-    TAKEN,
+    WEBSOCKET_MESSAGE,
+    WEBSOCKET_OPEN,
+    WINDOW_UPDATE,
 )
 
 if TYPE_CHECKING:
@@ -37,22 +37,22 @@ __all__ = ["Exchange", "RequestStream"]
 
 MAX_BATCH_BYTES: Final = 256 * 1024
 """The size at which a batch of records for one host call is considered full."""
-_READ: Final = HEADER.pack(0, READ, 0)
+_READ: Final = HEADER.pack(0, ALL_RECORDS_READ, 0)
 
 
 class Exchange(Protocol):
     """An open HTTP request or WebSocket."""
 
-    def more(self, *record: Any) -> None:
+    def on_data(self, *record: Any) -> None:
         """Handle more body data, or a message."""
 
-    def gone(self, *record: Any) -> None:
+    def on_disconnect(self, *record: Any) -> None:
         """Handle the client's disconnection."""
 
-    def left(self) -> None:
+    def on_half_close(self) -> None:
         """Handle a half-close. The client will send nothing more, and may have disconnected."""
 
-    def taken(self, count: int) -> None:
+    def on_window_update(self, count: int) -> None:
         """Handle the acknowledgement that `count` bytes were sent to the client."""
 
 
@@ -82,7 +82,7 @@ class RequestStream:
         self.exchanges: dict[int, Exchange] = {}
 
     # --- for the loop
-    def take(self) -> bytes:
+    def take_outgoing(self) -> bytes:
         """Return the bytes to write with the next poll."""
         if self._held:
             if self.interest & host.REQUESTS_WRITABLE:
@@ -105,7 +105,7 @@ class RequestStream:
             pieces.append(piece)
         return b"".join(pieces)
 
-    def refused(self, content: bytes) -> None:
+    def requeue_unsent(self, content: bytes) -> None:
         """Keep data that the host had no space for, so that it can be sent later."""
         self._held = content
         self.interest = host.REQUESTS | host.REQUESTS_WRITABLE
@@ -114,7 +114,7 @@ class RequestStream:
         """Resume writing, now that the host has space again."""
         self.interest = host.REQUESTS
 
-    def give(self, content: bytes) -> None:
+    def feed(self, content: bytes) -> None:
         """Handle received bytes. Empty bytes mean EOF."""
         if not content:
             self.interest &= ~host.REQUESTS
@@ -134,22 +134,22 @@ class RequestStream:
 
     def _handle(self, record: tuple[Any, ...]) -> None:
         kind = record[0]
-        if kind == REQUEST or kind == OPEN:  # noqa: PLR1714, SIM109 - faster than `in`
+        if kind == REQUEST or kind == WEBSOCKET_OPEN:  # noqa: PLR1714, SIM109 - faster than `in`
             self._begin[kind](*record[1:])
         elif kind == STOP:
             self._stop()
         elif (exchange := self.exchanges.get(record[1])) is not None:
-            if kind == PART or kind == MORE:  # noqa: PLR1714, SIM109 - as above
-                exchange.more(*record[2:])
-            elif kind == TAKEN:
-                exchange.taken(record[2])
-            elif kind == GONE:
-                exchange.gone(*record[2:])
-            elif kind == LEFT:
-                exchange.left()
+            if kind == BODY_CHUNK or kind == WEBSOCKET_MESSAGE:  # noqa: PLR1714, SIM109 - as above
+                exchange.on_data(*record[2:])
+            elif kind == WINDOW_UPDATE:
+                exchange.on_window_update(record[2])
+            elif kind == CLIENT_DISCONNECTED:
+                exchange.on_disconnect(*record[2:])
+            elif kind == CLIENT_HALF_CLOSED:
+                exchange.on_half_close()
 
     # --- for exchanges
-    def say(self, kind: int, number: int, content: bytes = b"") -> None:
+    def send_record(self, kind: int, number: int, content: bytes = b"") -> None:
         """Queue a record for the host."""
         self.out.append(HEADER.pack(len(content), kind, number) + content)
 
@@ -167,7 +167,7 @@ class Window:
         self._credit = size
         self._has_credit: asyncio.Future[None] | None = None
 
-    async def take(self, count: int) -> None:
+    async def acquire(self, count: int) -> None:
         """Wait until the credit is positive, then subtract `count` bytes. The credit may become negative."""
         while self._credit <= 0:
             if self._has_credit is None:
@@ -175,7 +175,7 @@ class Window:
             await asyncio.shield(self._has_credit)
         self._credit -= count
 
-    def give(self, count: int) -> None:
+    def release(self, count: int) -> None:
         """Add credit, and wake the waiting senders."""
         self._credit += count
         if self._has_credit is not None and self._credit > 0:

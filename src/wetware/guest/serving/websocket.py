@@ -10,17 +10,17 @@ from wetware.guest.serving.http import header_lines
 from wetware.guest.serving.stream import Window
 from wetware.serving.wire.records import (
     ACCEPT,
+    BINARY_FRAGMENT,
+    BODY_CHUNK,
     CLOSE,
     LENGTH,
-    MESSAGE,
-    PART,
-    PART_BEGIN,
-    PIECE,
+    MAX_CHUNK_BYTES,
+    MESSAGE_OVERHEAD_BYTES,
     STATUS,
-    TAKEN,
     TEXT,
-    TEXT_BEGIN,
-    WINDOW,
+    TEXT_FRAGMENT,
+    WINDOW_BYTES,
+    WINDOW_UPDATE,
 )
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SocketExchange"]
 
-FRAGMENT_CHARACTERS: Final = PIECE // 4
+FRAGMENT_CHARACTERS: Final = MAX_CHUNK_BYTES // 4
 MAX_REASON_BYTES: Final = 123
 """The maximum size of a close reason, which is truncated at a character boundary."""
 _ABNORMAL_CLOSURE_CODE: Final = 1006
@@ -65,25 +65,25 @@ class SocketExchange:
         self._closed = False
         self._code = _ABNORMAL_CLOSURE_CODE
         self._reason = ""
-        self._window = Window(WINDOW)
+        self._window = Window(WINDOW_BYTES)
         self._send_lock = asyncio.Lock()
 
     # --- from the host
-    def more(self, message: str | bytes) -> None:
+    def on_data(self, message: str | bytes) -> None:
         kind = "text" if isinstance(message, str) else "bytes"
         self._waiting.append({"type": "websocket.receive", kind: message})
         self._wake_receiver()
 
-    def gone(self, code: int = _ABNORMAL_CLOSURE_CODE, reason: str = "") -> None:
+    def on_disconnect(self, code: int = _ABNORMAL_CLOSURE_CODE, reason: str = "") -> None:
         self._code, self._reason = code, reason
         self._close()
-        self._window.give(1 << 62)
+        self._window.release(1 << 62)
 
-    def left(self) -> None:
+    def on_half_close(self) -> None:
         """Do nothing: a WebSocket has no half-close."""
 
-    def taken(self, count: int) -> None:
-        self._window.give(count)
+    def on_window_update(self, count: int) -> None:
+        self._window.release(count)
 
     def _wake_receiver(self) -> None:
         if self._changed is not None and not self._changed.done():
@@ -101,7 +101,9 @@ class SocketExchange:
                 message = self._waiting.popleft()
                 if message["type"] == "websocket.receive" and not self._closed:
                     content = message["text"] if "text" in message else message["bytes"]
-                    self._stream.say(TAKEN, self._number, LENGTH.pack(len(content) + MESSAGE))
+                    self._stream.send_record(
+                        WINDOW_UPDATE, self._number, LENGTH.pack(len(content) + MESSAGE_OVERHEAD_BYTES)
+                    )
                 return message
             if self._closed:
                 return {"type": "websocket.disconnect", "code": self._code, "reason": self._reason}
@@ -117,7 +119,9 @@ class SocketExchange:
             head = header_lines(message.get("headers") or ())
             self._accepted = True
             chosen = (message.get("subprotocol") or "").encode()
-            self._stream.say(ACCEPT, self._number, STATUS.pack(len(chosen), len(head)) + head + chosen)
+            self._stream.send_record(
+                ACCEPT, self._number, STATUS.pack(len(chosen), len(head)) + head + chosen
+            )
         elif kind == "websocket.send" and self._accepted:
             async with self._send_lock:  # keeps the fragments of a message together
                 await self._send(message)
@@ -127,7 +131,7 @@ class SocketExchange:
                 raise ValueError(f"a WebSocket is closed with a code from 1000 to 4999, not {code}")
             self._code, self._reason = code, message.get("reason") or ""
             reason = self._reason.encode()[:MAX_REASON_BYTES].decode(errors="ignore").encode()
-            self._stream.say(CLOSE, self._number, LENGTH.pack(code) + reason)
+            self._stream.send_record(CLOSE, self._number, LENGTH.pack(code) + reason)
             self._close()
         else:
             raise RuntimeError(f"unexpected ASGI message {kind!r}: accept the WebSocket first, and once")
@@ -136,25 +140,27 @@ class SocketExchange:
         content = message.get("bytes")
         if content is None:
             text: str = message["text"]
-            size, whole, begun = FRAGMENT_CHARACTERS, TEXT, TEXT_BEGIN
+            size, whole, begun = FRAGMENT_CHARACTERS, TEXT, TEXT_FRAGMENT
             fragments = [text[at : at + size].encode() for at in range(0, len(text) or 1, size)]
         else:
-            size, whole, begun = PIECE, PART, PART_BEGIN
+            size, whole, begun = MAX_CHUNK_BYTES, BODY_CHUNK, BINARY_FRAGMENT
             fragments = [bytes(content[at : at + size]) for at in range(0, len(content) or 1, size)]
         last = len(fragments) - 1
         for number, fragment in enumerate(fragments):
             try:
-                await self._window.take(len(fragment))
+                await self._window.acquire(len(fragment))
             except asyncio.CancelledError:
                 if number:
                     self.fail()  # the next message would be read as the rest of this one
                 raise
             if self._closed:
                 return
-            self._stream.say(whole if number == last else begun, self._number, fragment)
+            self._stream.send_record(whole if number == last else begun, self._number, fragment)
 
     def fail(self) -> None:
         """Close the WebSocket if the application returned without doing so."""
         if not self._closed:
-            self._stream.say(CLOSE, self._number, LENGTH.pack(_INTERNAL_ERROR_CODE if self._accepted else 0))
+            self._stream.send_record(
+                CLOSE, self._number, LENGTH.pack(_INTERNAL_ERROR_CODE if self._accepted else 0)
+            )
             self._close()

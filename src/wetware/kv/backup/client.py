@@ -30,7 +30,7 @@ from wetware.kv.core.transaction import VERSION_GAP
 from wetware.schema.backup_capnp import Backups
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
-from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES
 from wetware.services.blobs.fetch import fetch_manifest
 
 if TYPE_CHECKING:
@@ -170,7 +170,7 @@ class _Download:
         return len(cids) - len(missing), missing
 
     async def _read_blob(self, source: BlobSource, cid: BlobCid) -> None:
-        manifest, step = await fetch_manifest(source, cid), MAX_BATCH_BYTES // PIECE
+        manifest, step = await fetch_manifest(source, cid), MAX_BATCH_BYTES // PIECE_BYTES
         for key, number in manifest.contents().items():
             if key in self._contents:
                 continue
@@ -179,7 +179,9 @@ class _Download:
             for first in pieces[::step]:
                 count = min(step, pieces.stop - first)
                 content = bytes((await source.pieces(cid=cid.binary, first=first, count=count)).content)
-                digests = [digest_of(content[at : at + PIECE]) for at in range(0, len(content), PIECE)]
+                digests = [
+                    digest_of(content[at : at + PIECE_BYTES]) for at in range(0, len(content), PIECE_BYTES)
+                ]
                 if digests != [entry.content.digest(first - pieces.start + each) for each in range(count)]:
                     raise RemoteError("the node's copy of the blob is damaged")
                 await asyncio.to_thread(self._writer.write, content)

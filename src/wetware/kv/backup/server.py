@@ -182,7 +182,7 @@ class _SnapshotServer(Snapshot_Server):
         return {"cids": self._cids[start : start + MAX_PAGE_ITEMS]}
 
     async def source(self, *, cid: Any, context: Any) -> Any:
-        fetcher, blob = await self._blobs.opened(), BlobCid(bytes(cid))
+        fetcher, blob = await self._blobs.ensure_open(), BlobCid(bytes(cid))
         if await asyncio.to_thread(fetcher.store.manifest, blob) is not None:
             return {"source": SourceServer(self._blobs)}
         if (peers := fetcher.peers) is not None:

@@ -76,8 +76,8 @@ class Sessions(Protocol):
         Raises `LimitError` if the session does not fit within the limits.
         """
 
-    async def rest(self, process: Any, request_rest: Coroutine[Any, Any, None]) -> Any:
-        """Capture an interpreter's process the next time it is idle. Pass the result to `taken`.
+    async def capture_when_idle(self, process: Any, request_rest: Coroutine[Any, Any, None]) -> Any:
+        """Capture an interpreter's process the next time it is idle. Pass the result to `snapshot_from_capture`.
 
         Args:
             process: The process, which continues afterwards.
@@ -88,8 +88,8 @@ class Sessions(Protocol):
             BrokenError: The interpreter does not become idle in time.
         """
 
-    async def taken(self, rested: Any, limits: Limits) -> SavedSession:
-        """Turn a process that `rest` captured into a snapshot. This does not store the snapshot."""
+    async def snapshot_from_capture(self, rested: Any, limits: Limits) -> SavedSession:
+        """Turn a process that `capture_when_idle` captured into a snapshot. This does not store the snapshot."""
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0

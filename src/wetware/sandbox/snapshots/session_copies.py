@@ -15,9 +15,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
 from wetware.errors import BrokenError, WetwareError
-from wetware.sandbox.snapshots.kept_sessions import KeptSessions, NoSessionError
-from wetware.services.blobs.fetch import ask_nodes
-from wetware.services.blobs.spreading import order, spread
+from wetware.sandbox.snapshots.session_index import NoSessionError, SessionIndex
+from wetware.services.blobs.fetch import query_nodes
+from wetware.services.blobs.replication import rank_nodes, replicate
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from wetware.services.blobs.server import NodeBlobs
     from wetware.services.blobs.transfer import Holder
 
-__all__ = ["SessionCopies"]
+__all__ = ["SessionReplicator"]
 
 
 class Neighbours(Protocol):
@@ -40,7 +40,7 @@ class Neighbours(Protocol):
         """Return a peer's storage interface. Raises `WetwareError` if the peer is unreachable."""
 
 
-class SessionCopies:
+class SessionReplicator:
     """Replicates saved sessions between this node and the rest of the cluster.
 
     Args:
@@ -54,7 +54,7 @@ class SessionCopies:
         self._blobs = blobs
         self.neighbours: Neighbours | None = None
 
-    async def spread(self, cid: BlobCid, owner: str, copies: int, expires: float) -> None:
+    async def replicate(self, cid: BlobCid, owner: str, copies: int, expires: float) -> None:
         """Replicate a local session until `copies` nodes, including this one, store it.
 
         Raises `BrokenError` if too few nodes can. The replicas that were made remain.
@@ -62,51 +62,51 @@ class SessionCopies:
         neighbours = self.neighbours
         places = [] if neighbours is None else neighbours.others()
 
-        async def ask(peer: str) -> None:
+        async def query(peer: str) -> None:
             assert neighbours is not None  # the peer came from it
             member = await neighbours.member(peer)
             await member.keep(cid=cid.binary, owner=owner, session=True, until=int(expires))
 
-        had, failure = await spread(order(cid, places), copies - 1, ask)
+        had, failure = await replicate(rank_nodes(cid, places), copies - 1, query)
         if had < copies - 1:
             why = f": {failure}" if failure else ", because the cluster has no more nodes"
             raise BrokenError(f"session {cid} is stored on only {had + 1} of {copies} nodes{why}")
 
     async def keep(self, cid: BlobCid, owner: str, expires: float) -> None:
         """Store a replica of a session that another node saved."""
-        fetcher = await self._blobs.opened()
-        kept = await asyncio.to_thread(KeptSessions, fetcher.store, owner, self._blobs.rights_of(owner).limit)
+        fetcher = await self._blobs.ensure_open()
+        kept = await asyncio.to_thread(SessionIndex, fetcher.store, owner, self._blobs.rights_of(owner).limit)
         await fetcher.fetch(cid, pin=partial(kept.put, expires=expires), private=True)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
         """Remove a replica that `keep` stored."""
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         with contextlib.suppress(NoSessionError):
-            await asyncio.to_thread(KeptSessions(store, owner).remove, str(cid))
+            await asyncio.to_thread(SessionIndex(store, owner).remove, str(cid))
 
-    async def forget_copies(self, cid: BlobCid, owner: str) -> None:
+    async def delete_replicas(self, cid: BlobCid, owner: str) -> None:
         """Remove a session from all reachable nodes."""
         neighbours = self.neighbours
 
-        async def ask(peer: str) -> None:
+        async def query(peer: str) -> None:
             assert neighbours is not None  # the peer came from it
             # that replica remains until it expires or is removed there
             with contextlib.suppress(WetwareError):
                 await (await neighbours.member(peer)).forget(cid=cid.binary, owner=owner)
 
-        await asyncio.gather(*map(ask, [] if neighbours is None else neighbours.others()))
+        await asyncio.gather(*map(query, [] if neighbours is None else neighbours.others()))
 
-    async def belongs(self, cid: BlobCid, account: str) -> bool:
+    async def is_owned_by(self, cid: BlobCid, account: str) -> bool:
         """Return whether an account owns a session, according to this node or another."""
-        fetcher = await self._blobs.opened()
-        if await asyncio.to_thread(fetcher.store.private_to, cid) == account:
+        fetcher = await self._blobs.ensure_open()
+        if await asyncio.to_thread(fetcher.store.session_owner, cid) == account:
             return True
         owners: list[str] = []
 
-        async def ask(holder: Holder) -> None:
+        async def query(holder: Holder) -> None:
             with contextlib.suppress(WetwareError):
                 owners.append((await (await holder.source()).held(cid=cid.binary)).owner)
 
         if fetcher.peers is not None:
-            await ask_nodes(fetcher.peers, ask)
+            await query_nodes(fetcher.peers, query)
         return account in owners

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import LimitError, LocalError
 from wetware.services.blobs.store import NoBlobError
 from wetware.services.blobs.upload import Upload
+from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.session_format import InvalidSessionError
-from wetware.wasm.written_pages import HeldFile
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -53,10 +53,10 @@ class SessionFiles:
         manifest = store.manifest(cid)
         if manifest is None:
             raise NoBlobError(f"the session {cid} is not on this node")
-        self.entries: dict[str, tuple[Entry, HeldFile]] = {}
+        self.entries: dict[str, tuple[Entry, OwnedFile]] = {}
         for number, entry in enumerate(manifest.entries):
             try:
-                file = HeldFile(store.content_path(manifest.key(number)) if entry.size else os.devnull)
+                file = OwnedFile(store.content_path(manifest.key(number)) if entry.size else os.devnull)
             except OSError:
                 raise NoBlobError(f"the session {cid} is no longer on this node") from None
             self.entries[entry.path] = entry, file
@@ -64,7 +64,7 @@ class SessionFiles:
             if path not in self.entries or self.entries[path][0].size > max_bytes:
                 raise InvalidSessionError(f"the blob {cid} is not a saved session: it has no file {path}")
 
-    def file(self, path: str) -> HeldFile:
+    def file(self, path: str) -> OwnedFile:
         """Return the open file at `path`."""
         return self.entries[path][1]
 

@@ -33,7 +33,7 @@ class SessionStates:
     def __init__(self, store: SessionStore) -> None:
         self._store = store
 
-    async def at_rest(self, process: Any) -> State_Server:
+    async def capture_when_idle(self, process: Any) -> State_Server:
         """Return a `State` capability for a snapshot that will be taken when the process is next idle.
 
         After this call, the process's spawner must ask the interpreter to prepare for the snapshot.
@@ -41,11 +41,11 @@ class SessionStates:
         ready = asyncio.Event()
 
         async def take() -> SavedSession:
-            async def request_rest() -> None:
+            async def request_snapshot() -> None:
                 ready.set()
 
-            rested = await self._store.rest(process, request_rest())
-            return await self._store.taken(rested, process.fiber.limits)
+            rested = await self._store.capture_when_idle(process, request_snapshot())
+            return await self._store.snapshot_from_capture(rested, process.fiber.limits)
 
         state = _State(self._store, take())
         await asyncio.wait(
@@ -57,7 +57,7 @@ class SessionStates:
     async def saved(self, cid: bytes) -> State_Server:
         """Return the state of a saved session. See `Sessions.find` for errors."""
         state = _State(self._store, self._store.find(BlobCid(cid)))
-        await state.found()
+        await state.wait_for_snapshot()
         return state
 
     def state_of(self, saved: SavedSession) -> State_Server:
@@ -76,23 +76,23 @@ class _State(State_Server):
         self.task = asyncio.ensure_future(finding)
         self.task.add_done_callback(lambda task: task.cancelled() or task.exception())  # each call reports it
 
-    async def found(self) -> SavedSession:
+    async def wait_for_snapshot(self) -> SavedSession:
         """Wait for the snapshot, raising any error from capturing or finding it."""
         return await asyncio.shield(self.task)
 
     async def program(self, limits: Limits) -> Program:
         """Return a program that resumes from this state. See `Sessions.program` for errors."""
-        return await self._store.program(await self.found(), limits)
+        return await self._store.program(await self.wait_for_snapshot(), limits)
 
     async def info(self, *, context: Any) -> Any:
-        saved = await self.found()
+        saved = await self.wait_for_snapshot()
         limits = {name: value for name, value in asdict(saved.limits).items() if value is not None}
         return {"memory": saved.size, "limits": limits}
 
     async def keep(self, *, copies: int, until: int, context: Any) -> Any:
-        kept = await self._store.keep(await self.found(), copies=copies, expires=until)
+        kept = await self._store.keep(await self.wait_for_snapshot(), copies=copies, expires=until)
         self._kept = kept
         return {"cid": kept.cid.binary}
 
     async def forget(self, *, context: Any) -> None:
-        await self._store.remove(self._kept or await self.found())
+        await self._store.remove(self._kept or await self.wait_for_snapshot())

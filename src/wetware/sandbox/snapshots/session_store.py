@@ -22,33 +22,33 @@ from weakref import WeakKeyDictionary
 from wetware.base.units import format_size
 from wetware.capnp.client import hook_of
 from wetware.errors import BrokenError, LimitError
-from wetware.sandbox.snapshots.kept_sessions import KeptSessions
 from wetware.sandbox.snapshots.saved import SavedSession
 from wetware.sandbox.snapshots.session_files import SessionFiles
+from wetware.sandbox.snapshots.session_index import SessionIndex
 from wetware.sandbox.snapshots.shared_pages import SharedPages
 from wetware.schema.blobs_capnp import BlobSource
 from wetware.services.blobs.core.access import Hold
 from wetware.services.blobs.core.blob_cid import BlobCid, digest_of
-from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.local_files import LocalBlob, scan
 from wetware.services.blobs.local_source import LocalSource
 from wetware.services.blobs.store import NoBlobError
+from wetware.wasm.dirty_pages import PAGE, OwnedFile
 from wetware.wasm.fiber import Fiber
 from wetware.wasm.linux import memfd_create
 from wetware.wasm.memory_image import MemoryImage, Part, Run, differences, overlay_runs
 from wetware.wasm.python import session_format as layout
-from wetware.wasm.python.resumed import ResumedProgram, State, take_at_rest
+from wetware.wasm.python.resumed import ResumedProgram, State, capture_when_idle
 from wetware.wasm.python.session_format import Description, InvalidSessionError
-from wetware.wasm.written_pages import PAGE, HeldFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable
 
     from wetware.sandbox.snapshots.saved import Start
-    from wetware.sandbox.snapshots.session_copies import SessionCopies
+    from wetware.sandbox.snapshots.session_copies import SessionReplicator
     from wetware.services.blobs.core.manifest import Entry
     from wetware.services.blobs.server import NodeBlobs
-    from wetware.wasm.isolation.rested import WorkerSnapshot
+    from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.loading.loader import Loader
     from wetware.wasm.program import Program
@@ -89,7 +89,7 @@ class SessionBlob:
     """The local blob of a session, with the open files that hold its content."""
 
     content: LocalBlob
-    files: tuple[HeldFile, ...]
+    files: tuple[OwnedFile, ...]
 
     @property
     def cid(self) -> BlobCid:
@@ -106,28 +106,30 @@ class SessionStore:
         copies: Returns the object that replicates sessions to other nodes.
     """
 
-    def __init__(self, blobs: NodeBlobs[Any], loader: Loader, copies: Callable[[], SessionCopies]) -> None:
+    def __init__(
+        self, blobs: NodeBlobs[Any], loader: Loader, copies: Callable[[], SessionReplicator]
+    ) -> None:
         self._blobs = blobs
         self._loader = loader
         self._copies = copies
         self._account = ""
         self._max_bytes: int | None = None
         self._pages = SharedPages()
-        self._hashed: WeakKeyDictionary[HeldFile, LocalBlob] = WeakKeyDictionary()
+        self._hashed: WeakKeyDictionary[OwnedFile, LocalBlob] = WeakKeyDictionary()
         self._verified: dict[tuple[str, int, int], None] = {}  # an ordered set, oldest first
-        self._imported: WeakKeyDictionary[HeldFile, list[Run]] = WeakKeyDictionary()
+        self._imported: WeakKeyDictionary[OwnedFile, list[Run]] = WeakKeyDictionary()
 
-    def of(self, account: str, max_bytes: int | None) -> SessionStore:
+    def for_account(self, account: str, max_bytes: int | None) -> SessionStore:
         """Return an account's view of this store, with a quota in bytes or None for no limit."""
         view = copy(self)  # a shallow copy shares the caches
         view._account, view._max_bytes = account, max_bytes  # noqa: SLF001 - of this class
         return view
 
     # --- saving
-    async def rest(
+    async def capture_when_idle(
         self, process: Any, request_rest: Coroutine[Any, Any, None]
     ) -> IdleProcessCapture | WorkerSnapshot:
-        """See `Sessions.rest`."""
+        """See `Sessions.capture_when_idle`."""
         guest: Any = process.fiber
         loop = asyncio.get_running_loop()
         taken: asyncio.Future[IdleProcessCapture | WorkerSnapshot] = loop.create_future()
@@ -137,9 +139,9 @@ class SessionStore:
                 taken.set_exception(found) if isinstance(found, Exception) else taken.set_result(found)
 
         if isinstance(guest, Fiber):
-            take_at_rest(guest, lambda found: loop.call_soon_threadsafe(deliver, found))
+            capture_when_idle(guest, lambda found: loop.call_soon_threadsafe(deliver, found))
         else:
-            guest.take_at_rest(deliver)
+            guest.capture_when_idle(deliver)
         await request_rest
         ended = asyncio.ensure_future(process.monitor())
         try:
@@ -153,18 +155,20 @@ class SessionStore:
             raise BrokenError("cannot save the interpreter: it did not become idle in time")
         return taken.result()
 
-    async def taken(self, rested: IdleProcessCapture | WorkerSnapshot, limits: Limits) -> LoadedSession:
-        """See `Sessions.taken`."""
+    async def snapshot_from_capture(
+        self, rested: IdleProcessCapture | WorkerSnapshot, limits: Limits
+    ) -> LoadedSession:
+        """See `Sessions.snapshot_from_capture`."""
         return LoadedSession(await asyncio.to_thread(rested.state), limits)
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0
     ) -> LoadedSession:
         """See `Sessions.keep`."""
-        kept = await self.kept()
+        kept = await self.index()
         saved = await self._put(saved, partial(kept.put, name=name, expires=expires))
         if copies > 1:
-            await self._copies().spread(saved.cid, self._account, copies, expires)
+            await self._copies().replicate(saved.cid, self._account, copies, expires)
         return saved
 
     async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
@@ -176,7 +180,7 @@ class SessionStore:
 
         See `keep` for errors.
         """
-        store, limit = (await self._blobs.opened()).store, self._blobs.rights_of(account).limit
+        store, limit = (await self._blobs.ensure_open()).store, self._blobs.rights_of(account).limit
 
         def pin(cid: BlobCid) -> None:
             old, new = store.stored(BlobCid.parse(previous)) if previous else None, store.stored(cid)
@@ -187,7 +191,7 @@ class SessionStore:
 
     async def release(self, cid: BlobCid, account: str) -> None:
         """Release a session that `offer` stored, once the key-value store no longer refers to it."""
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
 
         def is_offer(hold: Hold) -> bool:
             # The CID comes from a record that the account can forge: it must release only its own hold.
@@ -215,29 +219,29 @@ class SessionStore:
             saved = LoadedSession(state, saved.limits, blob)
         assert saved.blob is not None
         content = BlobSource(hook_of(LocalSource(saved.blob.content)))
-        await (await self._blobs.opened()).fetch(saved.cid, content, pin=pin, private=True)
+        await (await self._blobs.ensure_open()).fetch(saved.cid, content, pin=pin, private=True)
         return saved
 
-    async def kept(self) -> KeptSessions:
+    async def index(self) -> SessionIndex:
         """Return the index of named sessions on this node."""
-        store = (await self._blobs.opened()).store
-        return await asyncio.to_thread(KeptSessions, store, self._account, self._max_bytes)
+        store = (await self._blobs.ensure_open()).store
+        return await asyncio.to_thread(SessionIndex, store, self._account, self._max_bytes)
 
     async def remove(self, session: object) -> None:
         """Remove a saved session, given as an object or a name, and its replicas on other nodes.
 
         Raises `NoSessionError` if it does not exist.
         """
-        gone = await asyncio.to_thread((await self.kept()).remove, str(session))
-        if gone is not None and (await self._blobs.opened()).peers is not None:
-            await self._copies().forget_copies(gone, self._account)
+        gone = await asyncio.to_thread((await self.index()).remove, str(session))
+        if gone is not None and (await self._blobs.ensure_open()).peers is not None:
+            await self._copies().delete_replicas(gone, self._account)
 
-    def _make_blob(self, state: State, limits: Limits, source: HeldFile, shares: str | None) -> SessionBlob:
+    def _make_blob(self, state: State, limits: Limits, source: OwnedFile, shares: str | None) -> SessionBlob:
         parts = state.program.runner.parts
         assert parts.source is not None  # it is None only in an isolated worker
-        runs = self._runs(state.image, parts.image)
+        runs = self._changed_page_runs(state.image, parts.image)
         if shares is not None:
-            runs = self._pages.shared(runs, shares)
+            runs = self._pages.deduplicate_runs(runs, shares)
         packs = list(dict.fromkeys(run.file for run in runs))
         numbers = {file: number for number, file in enumerate(packs)}
         description = Description(
@@ -263,7 +267,7 @@ class SessionStore:
         hashed = {path: self._hash(file) for path, file in files.items()}
         return SessionBlob(LocalBlob.of_files(_NAME, hashed), tuple(files.values()))
 
-    def _runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
+    def _changed_page_runs(self, image: MemoryImage, interpreter: MemoryImage) -> list[Run]:
         """Return the page ranges in which `image` differs from the interpreter's base image."""
         if image.file is interpreter.file:
             return image.runs
@@ -272,11 +276,11 @@ class SessionStore:
             base, same = MemoryImage(image.file), interpreter.size
             changed = [*differences(base.address, interpreter.address, same), (same, base.size - same)]
             parts = [Part(begin, size, base.address + begin) for begin, size in changed if size]
-            below = interpreter.after(base.size, parts).runs
+            below = interpreter.derive(base.size, parts).runs
             self._imported[image.file] = below
         return overlay_runs(below, image.runs)
 
-    def _hash(self, file: HeldFile) -> LocalBlob:
+    def _hash(self, file: OwnedFile) -> LocalBlob:
         found = self._hashed.get(file)
         if found is None:
             found = self._hashed[file] = scan(f"/proc/self/fd/{file.descriptor}")
@@ -309,28 +313,28 @@ class SessionStore:
 
     async def open(self, cid: BlobCid) -> LoadedSession:
         """Load a session from this node or another node of the cluster. See `Sessions.find` for errors."""
-        if self._account and not await self._copies().belongs(cid, self._account):
+        if self._account and not await self._copies().is_owned_by(cid, self._account):
             raise NoBlobError(f"this account has no saved session {cid}")
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         await fetcher.fetch(cid, private=True)
         files = await asyncio.to_thread(SessionFiles, fetcher.store, cid)
         interpreter = [files.entries[path] for path in (layout.COMPONENT, layout.IMAGE)]
         name = " ".join(entry.content.key for entry, _ in interpreter)
         await asyncio.to_thread(self._verify, files.entries.values())
-        runner = await self._loader.interpreters.sent(name, *(file for _, file in interpreter))
-        program: Any = await self._loader.load_in(runner, files.content(layout.PROGRAM))
+        runner = await self._loader.interpreters.from_snapshot(name, *(file for _, file in interpreter))
+        program: Any = await self._loader.load_for_runner(runner, files.content(layout.PROGRAM))
         state, limits = await asyncio.to_thread(_state_of, files, program)
         return LoadedSession(state, limits, cid=cid)
 
-    def _verify(self, files: Iterable[tuple[Entry, HeldFile]]) -> None:
+    def _verify(self, files: Iterable[tuple[Entry, OwnedFile]]) -> None:
         """Raise `InvalidSessionError` if a file does not match the hashes in the blob's manifest."""
         for entry, file in files:
             state = os.fstat(file.descriptor)
             version = entry.content.key, state.st_ino, state.st_mtime_ns
             if not entry.size or version in self._verified:
                 continue
-            for number, start in enumerate(range(0, entry.size, PIECE)):
-                piece = os.pread(file.descriptor, PIECE, start)
+            for number, start in enumerate(range(0, entry.size, PIECE_BYTES)):
+                piece = os.pread(file.descriptor, PIECE_BYTES, start)
                 if state.st_size != entry.size or digest_of(piece) != entry.content.digest(number):
                     raise InvalidSessionError(
                         f"the saved session is damaged: its file {entry.path} has changed"
@@ -359,8 +363,8 @@ def _state_of(files: SessionFiles, program: PythonProgram) -> tuple[State, Limit
     return state, found.limits
 
 
-def _memory_file(content: bytes) -> HeldFile:
-    file = HeldFile(memfd_create("ww-session"))
+def _memory_file(content: bytes) -> OwnedFile:
+    file = OwnedFile(memfd_create("ww-session"))
     with open(file.descriptor, "wb", closefd=False) as opened:
         opened.write(content)
     return file

@@ -22,9 +22,9 @@ from collections import OrderedDict
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
+from wetware.wasm.dirty_pages import PAGE, OwnedFile
 from wetware.wasm.linux import memfd_create
 from wetware.wasm.memory_image import Run
-from wetware.wasm.written_pages import PAGE, HeldFile
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -43,10 +43,10 @@ class SharedPages:
 
     def __init__(self) -> None:
         # For each pack: its account, and the offset of each page by hash.
-        self._packs: OrderedDict[HeldFile, tuple[str, dict[bytes, int]]] = OrderedDict()
+        self._packs: OrderedDict[OwnedFile, tuple[str, dict[bytes, int]]] = OrderedDict()
         self._lock = threading.Lock()
 
-    def shared(self, runs: list[Run], account: str) -> list[Run]:
+    def deduplicate_runs(self, runs: list[Run], account: str) -> list[Run]:
         """Return page ranges with the same content as `runs`, reusing pages that the account has stored."""
         if not runs or sum(run.size for run in runs) > MAX_SESSION_BYTES:
             return runs
@@ -57,7 +57,7 @@ class SharedPages:
         known = {pack: offsets for pack, (owner, offsets) in self._packs.items() if owner == account}
         # Prefer the packs with the most matching pages, so that a session needs few files.
         packs = sorted(known, key=lambda pack: -sum(digest in known[pack] for _, digest, _ in pages))
-        own, content = HeldFile(memfd_create("ww-memory")), bytearray()
+        own, content = OwnedFile(memfd_create("ww-memory")), bytearray()
         places = {own: dict[bytes, int](), **{pack: known[pack] for pack in packs[:MAX_PACKS_PER_SESSION]}}
         found: list[Run] = []
         for begin, digest, page in pages:

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from wetware.schema.blobs_capnp import BlobSource
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["BlobFetcher", "BlobPeers", "ask_nodes", "fetch_manifest"]
+__all__ = ["BlobFetcher", "BlobPeers", "fetch_manifest", "query_nodes"]
 
 MAX_CONCURRENT_QUERIES: Final = 16
 """How many nodes are queried concurrently for a blob."""
@@ -147,7 +147,7 @@ class BlobFetcher:
                     found.append(viewer.can_read(_parse_access(answer)))
 
         if not any(found) and self.peers is not None:
-            await ask_nodes(self.peers, query)
+            await query_nodes(self.peers, query)
         return any(found) if found else None
 
     async def _join(
@@ -278,7 +278,7 @@ class _Fetch:
     async def _find_holders(self) -> None:
         """Ask the cluster's nodes which pieces they have, and keep polling nodes with partial copies."""
         if self._fetcher.peers is not None:
-            await ask_nodes(self._fetcher.peers, self._query_pieces)
+            await query_nodes(self._fetcher.peers, self._query_pieces)
         self._search_finished = True
         self._holders_changed.set()
         while True:
@@ -344,7 +344,7 @@ def _parse_access(answer: Any) -> Access:
     return Access(holders, answer.private, answer.private and not holders, answer.unclaimed)
 
 
-async def ask_nodes(peers: BlobPeers, ask: Callable[[Holder], Awaitable[object]]) -> None:
+async def query_nodes(peers: BlobPeers, ask: Callable[[Holder], Awaitable[object]]) -> None:
     """Call `ask` for every other node of the cluster, `MAX_CONCURRENT_QUERIES` at a time."""
     rest = iter([Holder(f"node {peer}", connect=partial(peers.blobs, peer)) for peer in peers.others()])
 

@@ -32,7 +32,7 @@ from wetware.base.secret_files import write_private
 from wetware.errors import LimitError, RemoteError
 from wetware.services.blobs.core.access import NODE_VIEWER, Access, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
-from wetware.services.blobs.core.manifest import PIECE
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 
 __all__ = ["BusyError", "IncomingBlob", "WrongPieceError", "checked_pieces"]
 
-_ZERO_PIECE_DIGEST: Final = digest_of(bytes(PIECE))
+_ZERO_PIECE_DIGEST: Final = digest_of(bytes(PIECE_BYTES))
 _GLOBAL_SYNC_FILE_COUNT: Final = 64
 """With this many new files or more, one `sync` of all file systems replaces an `fsync` per file."""
 
@@ -189,7 +189,7 @@ class IncomingBlob:
             return
         seen = set()
         with self._store.locked():
-            others = self._store.space.blobs_with_larger_files(PIECE, self._hidden)
+            others = self._store.space.blobs_with_larger_files(PIECE_BYTES, self._hidden)
         for cid in others:
             other = self._store.read_manifest(cid, self._store.root / "manifests" / cid.hex)
             for key, entry in {} if other is None else other.contents().items():
@@ -206,8 +206,8 @@ class IncomingBlob:
                                 self._store.content_path(key), "rb"
                             ) as file,
                         ):
-                            file.seek(at * PIECE)
-                            self.write(wanted[digest], 1, file.read(PIECE))
+                            file.seek(at * PIECE_BYTES)
+                            self.write(wanted[digest], 1, file.read(PIECE_BYTES))
                             del wanted[digest]
 
     # --- receiving ---

@@ -29,7 +29,7 @@ from wetware.services.blobs.core.manifest import (
     MAX_DEPTH,
     MAX_FILES,
     MAX_SIZE,
-    PIECE,
+    PIECE_BYTES,
     Entry,
     Manifest,
 )
@@ -183,9 +183,9 @@ def _hash(path: Path, on_progress: Callable[[int], object] | None) -> tuple[os.s
         if state.st_size > MAX_SIZE:
             raise LimitError(f"{path} exceeds the maximum blob size", limit="blob", allowed=MAX_SIZE)
         hashes = []
-        buffer = memoryview(bytearray(min(PIECE, state.st_size)))
-        for offset in range(0, state.st_size, PIECE):
-            size = min(PIECE, state.st_size - offset)
+        buffer = memoryview(bytearray(min(PIECE_BYTES, state.st_size)))
+        for offset in range(0, state.st_size, PIECE_BYTES):
+            size = min(PIECE_BYTES, state.st_size - offset)
             if file.readinto(buffer[:size]) != size:
                 raise LocalError(f"{path} changed while it was being read: try again once it is stable")
             hashes.append(digest_of(buffer[:size]))

@@ -8,7 +8,7 @@ from typing import Any, Self
 from wetware.schema.blobs_capnp import BlobSource_Server
 from wetware.schema.process_capnp import BytecodeCache_Server
 from wetware.services.blobs.core.blob_cid import digest_of
-from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE, Entry, Manifest
+from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, PIECE_BYTES, Entry, Manifest
 from wetware.wasm.loading.cid import Cid
 
 __all__ = ["ProgramPieces", "ProgramSource"]
@@ -22,7 +22,9 @@ class ProgramPieces:
     def __init__(self, content: bytes) -> None:
         self.content = content
         view = memoryview(content)
-        pieces = b"".join(digest_of(view[at : at + PIECE]) for at in range(0, len(content), PIECE))
+        pieces = b"".join(
+            digest_of(view[at : at + PIECE_BYTES]) for at in range(0, len(content), PIECE_BYTES)
+        )
         self.manifest = Manifest([Entry("", len(content), pieces)], directory=False)
 
     @classmethod
@@ -38,8 +40,8 @@ class ProgramPieces:
 
         Fewer are returned at the end of the program, or if they would not fit in one message.
         """
-        start = first * PIECE
-        return memoryview(self.content)[start : start + min(count * PIECE, MAX_BATCH_BYTES)]
+        start = first * PIECE_BYTES
+        return memoryview(self.content)[start : start + min(count * PIECE_BYTES, MAX_BATCH_BYTES)]
 
 
 class ProgramSource(BytecodeCache_Server, BlobSource_Server):

@@ -84,7 +84,7 @@ class NodeBlobs(Generic[K]):
             weakref.WeakValueDictionary()
         )
 
-    async def opened(self) -> BlobFetcher:
+    async def ensure_open(self) -> BlobFetcher:
         """Open the store if needed, and return its fetcher. Raises `LocalError` if it is unusable."""
         if self._open_task is None or (self._open_task.done() and self._open_task.exception() is not None):
             self._open_task = asyncio.ensure_future(self._open_fetcher())
@@ -193,7 +193,7 @@ class BlobsServer(SourceServer, Blobs_Server):
     ) -> None:
         blob = BlobCid(bytes(cid))
         self._check(blob, write=True)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         await self._fetch(blob, source, progress, self._pin_callback(store, name) if pin else None)
 
     def _pin_callback(self, store: BlobStore, name: str) -> Callable[[BlobCid], None]:
@@ -208,7 +208,7 @@ class BlobsServer(SourceServer, Blobs_Server):
         pin: Callable[[BlobCid], None] | None = None,
     ) -> None:
         self._check(cid, write=True)
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         reporter = _ProgressReporter(progress) if progress else None
         holder, size = self._holder, 0
         if source and holder.limit is not None:  # refuse before the transfer, not after it
@@ -227,7 +227,7 @@ class BlobsServer(SourceServer, Blobs_Server):
 
     async def list(self, *, after: Any, limit: int, context: Any) -> Any:
         self._check(self._only_cid)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         start_after, page_size = bytes(after), min(limit or PAGE_SIZE, PAGE_SIZE)
 
         def read_page() -> tuple[list[Any], bool]:
@@ -263,7 +263,7 @@ class BlobsServer(SourceServer, Blobs_Server):
     async def pin(self, *, cid: Any, name: str, context: Any) -> None:
         blob = BlobCid(bytes(cid))
         self._check(blob, write=True)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, blob)
         await asyncio.to_thread(self._pin_callback(store, name), blob)
 
@@ -275,20 +275,20 @@ class BlobsServer(SourceServer, Blobs_Server):
 
     async def _release(self, cid: BlobCid, *, remove: bool) -> bool:
         self._check(cid, write=True)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         return await asyncio.to_thread(release_blob, store, cid, self._viewer, remove=remove)
 
     async def read(self, *, cid: Any, path: str, offset: int, limit: int, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
         self._check(blob)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, blob)
         size = min(limit or MAX_READ_BYTES, MAX_READ_BYTES)
         return {"content": await self._reads.run(partial(store.read, blob, path, offset, size))}
 
     async def upload(self, *, context: Any) -> Any:
         self._check(None, write=True)
-        fetcher = await self._blobs.opened()
+        fetcher = await self._blobs.ensure_open()
         upload = await uninterrupted(
             asyncio.to_thread(Upload, fetcher.store, self._viewer, self._holder.limit), Upload.close
         )
@@ -302,7 +302,7 @@ class BlobsServer(SourceServer, Blobs_Server):
     async def directory(self, *, cid: Any, source: BlobSource, progress: Progress, context: Any) -> Any:
         blob = BlobCid(bytes(cid))
         self._check(blob)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         for _ in range(3):
             try:
                 await self._check_readable(store, blob)
@@ -326,7 +326,7 @@ class BlobsServer(SourceServer, Blobs_Server):
 
     async def missing(self, *, manifest: Any, context: Any) -> Any:
         self._check(self._only_cid)
-        store, content = (await self._blobs.opened()).store, bytes(manifest)
+        store, content = (await self._blobs.ensure_open()).store, bytes(manifest)
         return {"size": await self._reads.run(lambda: store.missing(Manifest.parse(content), self._viewer))}
 
     async def read_only(self, *, context: Any) -> Any:

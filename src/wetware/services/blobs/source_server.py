@@ -51,7 +51,7 @@ class SourceServer(BlobSource_Server):
         """
         name = BlobCid(bytes(cid))
         self._check(name)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         arriving = store.incoming.get(name)
         manifest, access = await asyncio.to_thread(lambda: (store.manifest(name), store.access(name)))
         if manifest is None or access is None:
@@ -88,7 +88,7 @@ class SourceServer(BlobSource_Server):
     async def pieces(self, *, cid: Any, first: int, count: int, context: Any) -> Any:
         name = BlobCid(bytes(cid))
         self._check(name)
-        store = (await self._blobs.opened()).store
+        store = (await self._blobs.ensure_open()).store
         await self._check_readable(store, name)
         return {"content": await self._reads.run(partial(store.read_pieces, name, first, count))}
 

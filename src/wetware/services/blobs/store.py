@@ -32,7 +32,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import one_at_a_time
+from wetware.base.locks import directory_lock
 from wetware.base.private_directory import private_directory
 from wetware.base.secret_files import write_private
 from wetware.base.units import format_size
@@ -133,7 +133,7 @@ class BlobStore:
 
     def locked(self) -> contextlib.AbstractContextManager[None]:
         """Return the store's lock, which is needed to move or remove files. Hold it only briefly."""
-        return one_at_a_time(self.root)
+        return directory_lock(self.root)
 
     # --- reading ---
     def manifest(self, cid: BlobCid) -> Manifest | None:
@@ -284,7 +284,7 @@ class BlobStore:
         manifest = manifest or self.read_manifest(cid, path)
         return None if manifest is None else Access.of(holds, session=manifest.session)
 
-    def private_to(self, cid: BlobCid) -> str | None:
+    def session_owner(self, cid: BlobCid) -> str | None:
         """Return the account that owns a saved session.
 
         Return "" if the node itself owns the session, and None if the blob is not a saved session.

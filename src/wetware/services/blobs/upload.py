@@ -16,7 +16,7 @@ from wetware.base.locks import lock
 from wetware.errors import ClosedError, LimitError, LocalError
 from wetware.services.blobs.core.access import NODE_VIEWER, Hold, Viewer
 from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, digest_of
-from wetware.services.blobs.core.manifest import MAX_FILES, PIECE, Entry, Manifest
+from wetware.services.blobs.core.manifest import MAX_FILES, PIECE_BYTES, Entry, Manifest
 from wetware.services.blobs.incoming import IncomingBlob
 from wetware.services.blobs.space import RESERVATION_FILE, size_on_disk
 
@@ -81,9 +81,9 @@ class Upload:
             self._check()
             self._path = self._path or ""
             self._partial_piece += content
-            while len(self._partial_piece) >= PIECE:
-                self._write_piece(bytes(self._partial_piece[:PIECE]))
-                del self._partial_piece[:PIECE]
+            while len(self._partial_piece) >= PIECE_BYTES:
+                self._write_piece(bytes(self._partial_piece[:PIECE_BYTES]))
+                del self._partial_piece[:PIECE_BYTES]
 
     def finish(self) -> BlobCid:
         """Move the blob into the store and return its CID. Raises like `Manifest` and `IncomingBlob`."""

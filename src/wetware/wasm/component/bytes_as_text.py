@@ -1,8 +1,8 @@
 """Encodes bytes as text, because the engine can copy a string in a single operation.
 
 A UTF-8 string crosses the component boundary as a single copy. So pure ASCII bytes are sent unchanged, and
-anything else as hexadecimal digits; a final character identifies the encoding (`PLAIN`, `DIGITS`). Latin-1
-would be shorter, but Python and the engine would process it character by character.
+anything else as hexadecimal digits; a final character identifies the encoding (`PLAIN_PREFIX`, `HEX_PREFIX`).
+Latin-1 would be shorter, but Python and the engine would process it character by character.
 """
 
 from __future__ import annotations
@@ -10,31 +10,31 @@ from __future__ import annotations
 from binascii import Error, a2b_hex, b2a_hex
 from typing import Final
 
-__all__ = ["DIGITS", "PLAIN", "byte_count", "bytes_of", "reader", "text_of", "writer"]
+__all__ = ["HEX_PREFIX", "PLAIN_PREFIX", "byte_count", "bytes_of", "decoder_wat", "encoder_wat", "text_of"]
 
-PLAIN: Final = b"."
-DIGITS: Final = b"x"
+PLAIN_PREFIX: Final = b"."
+HEX_PREFIX: Final = b"x"
 
 
 def text_of(content: bytes) -> bytes:
     """Encode bytes as text."""
-    return content + PLAIN if content.isascii() else b2a_hex(content) + DIGITS
+    return content + PLAIN_PREFIX if content.isascii() else b2a_hex(content) + HEX_PREFIX
 
 
 def bytes_of(text: bytes) -> bytes:
     """Decode text from `text_of`. Raises `ValueError` for any other text."""
     try:
-        return a2b_hex(text[:-1]) if text.endswith(DIGITS) else text[:-1]
+        return a2b_hex(text[:-1]) if text.endswith(HEX_PREFIX) else text[:-1]
     except Error:
         raise ValueError("the encoded bytes are not valid hexadecimal digits") from None
 
 
 def byte_count(text: bytes) -> int:
     """Return the number of bytes that a text encodes."""
-    return (len(text) - 1) // 2 if text.endswith(DIGITS) else len(text) - 1
+    return (len(text) - 1) // 2 if text.endswith(HEX_PREFIX) else len(text) - 1
 
 
-def writer(name: str, source: str, target: str) -> str:
+def encoder_wat(name: str, source: str, target: str) -> str:
     """Return the source of a WAT function that encodes bytes as text and returns the text's length.
 
     The function's parameters are the text's address, the bytes' address, and the number of bytes. `source`
@@ -70,7 +70,7 @@ def writer(name: str, source: str, target: str) -> str:
         (br $look)))
       (if (i32.eqz (local.get $high)) (then
         (memory.copy {target} {source} (local.get $to) (local.get $from) (local.get $n))
-        (i32.store8 {target} (i32.add (local.get $to) (local.get $n)) (i32.const {PLAIN[0]}))
+        (i32.store8 {target} (i32.add (local.get $to) (local.get $n)) (i32.const {PLAIN_PREFIX[0]}))
         (return (i32.add (local.get $n) (i32.const 1)))))
       (block $done (loop $more
         (br_if $done (i32.lt_u (i32.sub (local.get $end) (local.get $from)) (i32.const 16)))
@@ -89,11 +89,11 @@ def writer(name: str, source: str, target: str) -> str:
         (local.set $from (i32.add (local.get $from) (i32.const 1)))
         (local.set $to (i32.add (local.get $to) (i32.const 2)))
         (br $more)))
-      (i32.store8 {target} (local.get $to) (i32.const {DIGITS[0]}))
+      (i32.store8 {target} (local.get $to) (i32.const {HEX_PREFIX[0]}))
       (i32.add (i32.sub (local.get $to) (local.get $start)) (i32.const 1)))"""
 
 
-def reader(name: str, source: str, target: str) -> str:
+def decoder_wat(name: str, source: str, target: str) -> str:
     """Return the source of two WAT functions that decode text into bytes.
 
     `${name}_size` takes the text's address and length, and returns the number of bytes. `$name` takes the
@@ -114,7 +114,7 @@ def reader(name: str, source: str, target: str) -> str:
 
     return f"""(func ${name}_size (param $text i32) (param $length i32) (result i32)
       (local.set $length (i32.sub (local.get $length) (i32.const 1)))
-      (i32.shr_u (local.get $length) (i32.eq (i32.const {DIGITS[0]})
+      (i32.shr_u (local.get $length) (i32.eq (i32.const {HEX_PREFIX[0]})
         (i32.load8_u {source} (i32.add (local.get $text) (local.get $length))))))
     (func ${name} (param $to i32) (param $from i32) (param $length i32) (param $n i32) (local $v v128)
       (if (i32.eq (i32.add (local.get $n) (i32.const 1)) (local.get $length)) (then

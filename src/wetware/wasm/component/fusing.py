@@ -189,9 +189,9 @@ class _ComponentMerger:
                     and name in libc_corrections.WRAPPED_FUNCTIONS
                 ):
                     return Item(len(linked), name)
-                if libc >= 0 and name == libc_corrections.FORGET:
+                if libc >= 0 and name == libc_corrections.FORGET_DIRECTORIES_IMPORT:
                     return Item(libc, libc_corrections.RESET_PREOPENS)
-                if libc >= 0 and name == libc_corrections.DISOWN:
+                if libc >= 0 and name == libc_corrections.DISOWN_IMPORT:
                     return Item(len(linked), name)
                 if libc >= 0 and libc_corrections.is_corrected(name) and instance == linked[libc]:
                     return Item(len(linked), name)

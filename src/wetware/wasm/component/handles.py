@@ -93,7 +93,7 @@ class Handles:
         self._dropped.append(number)
 
     @property
-    def given(self) -> bool:
+    def ever_used(self) -> bool:
         """Whether the process has ever held a resource."""
         return self._next != 1
 

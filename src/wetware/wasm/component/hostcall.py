@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.process.reasons import Trapped
 from wetware.wasm import capi
 from wetware.wasm.component.values import WRONG_TYPE_MESSAGE, Parameters, Shape, decode, put_text, text
-from wetware.wasm.hostcall import CURRENT, raising
+from wetware.wasm.hostcall import CURRENT_FIBERS, reraising_attempt
 from wetware.wasm.wasi.functions import EndOfProcess
 
 if TYPE_CHECKING:
@@ -96,7 +96,7 @@ class ComponentFunction:
         takes = None if self._takes is None else self._takes.decoder(numbered=bool(numbered))
         inline, has_result = self._inline, self._result is not None
         begin, size = self._begin, capi.COMPONENT_VAL_SIZE
-        current, ident, memmove = CURRENT, get_ident, ctypes.memmove
+        current, ident, memmove = CURRENT_FIBERS, get_ident, ctypes.memmove
 
         def callback(
             _env: int,
@@ -114,12 +114,12 @@ class ComponentFunction:
                 # This must come first: if decoding failed before it, the engine would call an unset
                 # continuation.
                 memmove(continuation, caller.continuation, 24)
-                caller.pend()
+                caller.mark_pending()
                 caller.results = 0
                 if caller.gathered is not None:
                     caller.gathered.stop()
                 if has_result and not result_count:
-                    caller.attempt = raising(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
+                    caller.attempt = reraising_attempt(EndOfProcess(Trapped(WRONG_TYPE_MESSAGE)))
                     return
                 if takes is None:
                     values = [decode(arguments + i * size, caller, context) for i in range(count)]
@@ -132,9 +132,9 @@ class ComponentFunction:
                 caller.arguments = (context, results, values)
                 caller.attempt = begin
                 if inline and caller.ending is None and begin(caller, context, results, values) is not None:
-                    caller.answer(_DONE)
+                    caller.complete_call(_DONE)
             except BaseException as error:  # noqa: BLE001 - the attempt raises it, outside the callback
-                current[ident()].attempt = raising(error)
+                current[ident()].attempt = reraising_attempt(error)
 
         return callback
 
@@ -150,7 +150,7 @@ class ComponentFunction:
     ) -> int | None:
         value = attempt(caller, *values)
         if value is BLOCKED:
-            if self._cut is None or not caller.interrupted():
+            if self._cut is None or not caller.interrupt_if_requested():
                 caller.attempt = self._retry
                 return None
             value = self._cut(*values)
@@ -173,7 +173,7 @@ class QuickFunction:
     __slots__ = ("_callback",)
 
     def __init__(self, number: Callable[[Caller], int], result: Shape) -> None:
-        current, ident, memmove, size = CURRENT, get_ident, ctypes.memmove, capi.COMPONENT_VAL_SIZE
+        current, ident, memmove, size = CURRENT_FIBERS, get_ident, ctypes.memmove, capi.COMPONENT_VAL_SIZE
         nothing: Any = None  # a stand-in for the caller, which number shapes ignore
         zero = result(0, nothing, 0)
 
@@ -199,7 +199,7 @@ class QuickFunction:
 
 def _drop(_env: int, _context: int, representation: int) -> int:
     with contextlib.suppress(BaseException):  # nothing may escape a callback; exit closes everything
-        CURRENT[get_ident()].handles.drop(representation)
+        CURRENT_FIBERS[get_ident()].handles.drop(representation)
     return 0
 
 

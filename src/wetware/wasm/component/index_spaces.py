@@ -152,7 +152,7 @@ class IndexSpaces:
             elif number in readers:
                 for _ in range(content.unsigned()):
                     readers[number](content)
-                content.done()
+                content.expect_end()
 
     def _core_instance(self, cursor: Cursor) -> None:
         if cursor.byte():

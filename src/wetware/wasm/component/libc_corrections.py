@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.binary import Buffer
 
 __all__ = [
-    "DISOWN",
-    "FORGET",
+    "DISOWN_IMPORT",
+    "FORGET_DIRECTORIES_IMPORT",
     "LIBC_MODULE_NAMES",
     "OWN_NETWORK_GLOBAL",
     "RESET_PREOPENS",
@@ -38,9 +38,9 @@ __all__ = [
 
 RESET_PREOPENS: Final = "__wasilibc_reset_preopens"
 """The libc function that resets the preopened directories. Its name also identifies the library."""
-FORGET: Final = "forget-directories"
+FORGET_DIRECTORIES_IMPORT: Final = "forget-directories"
 """The function in `guest.wit` whose calls are redirected to `RESET_PREOPENS`."""
-DISOWN: Final = "disown"
+DISOWN_IMPORT: Final = "disown"
 """The function in `guest.wit` whose calls are redirected to the wrappers."""
 DROP: Final = "[resource-drop]"
 """The name prefix of the host functions that drop resources."""
@@ -76,8 +76,8 @@ _IO_ERROR: Final = 29
 _NOT_SEEKABLE: Final = 70
 _FIRST_PREOPEN: Final = 3
 _MAX_ZONE_BYTES: Final = 128
-_INVALID: Final = 28
-_CURRENT: Final = 1
+_EINVAL: Final = 28
+_SEEK_CURRENT: Final = 1
 _NO_FOLLOW: Final = 1
 _MODE: Final = 24
 """The offset of `st_mode` in `struct stat`."""
@@ -116,7 +116,7 @@ _CONTROL: Final = f"""
         (return (call $fcntl (local.get $descriptor) (local.get $command) (local.get $more)))))
       (local.set $lock (i32.load (local.get $more)))
       (if (i32.load16_u offset=2 (local.get $lock)) (then
-        (i32.store (call $errno) (i32.const {_INVALID}))
+        (i32.store (call $errno) (i32.const {_EINVAL}))
         (return (i32.const -1))))
       (global.set $stack (local.tee $frame (i32.sub (global.get $stack) (i32.const 352))))
       (local.set $at (call $begin_command (i32.add (local.get $frame) (i32.const 16))
@@ -237,7 +237,7 @@ _MODULE: Final = f"""
       (call $with_mode
         (call $fstatat (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 2)))
 
-    (func (export "{DISOWN}")
+    (func (export "{DISOWN_IMPORT}")
       (global.set $disowning (i32.const 1))
       (call $forget)
       (global.set $disowning (i32.const 0)))
@@ -262,10 +262,10 @@ _MODULE: Final = f"""
     ;; Pipes are opened in that mode, so that other files need no test for being one.
     ;; libc's header turns `lseek(descriptor, 0, SEEK_CUR)` into `__wasilibc_tell`.
     (func (export "__wasilibc_tell") (param $descriptor i32) (result i64)
-      (call $seek (local.get $descriptor) (i64.const 0) (i32.const {_CURRENT})))
+      (call $seek (local.get $descriptor) (i64.const 0) (i32.const {_SEEK_CURRENT})))
     (func $seek (export "lseek") (param $descriptor i32) (param $offset i64) (param $from i32) (result i64)
       (local $flags i32) (local $at i64)
-      (if (i32.eq (local.get $from) (i32.const {_CURRENT})) (then
+      (if (i32.eq (local.get $from) (i32.const {_SEEK_CURRENT})) (then
         (local.set $flags (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0)))
         (if (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
               (i32.and (local.get $flags) (i32.const {_APPEND}))) (then
@@ -282,7 +282,7 @@ _MODULE: Final = f"""
     (func $reveal_error (param $descriptor i32)
       (if (i32.eq (i32.load (call $errno)) (i32.const {_IO_ERROR})) (then
         (if (call $fsync (local.get $descriptor)) (then
-          (if (i32.eq (i32.load (call $errno)) (i32.const {_INVALID})) (then  ;; it is not a file
+          (if (i32.eq (i32.load (call $errno)) (i32.const {_EINVAL})) (then  ;; it is not a file
             (i32.store (call $errno) (i32.const {_IO_ERROR})))))))))
     (func (export "read") (param $descriptor i32) (param $to i32) (param $size i32) (result i32)
       (local.set $size (call $read (local.get $descriptor) (local.get $to) (local.get $size)))

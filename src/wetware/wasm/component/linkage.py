@@ -31,7 +31,7 @@ from wetware.wasm.wasi2.interfaces import (
     numbered_name,
 )
 from wetware.wasm.wasi2.io import trap
-from wetware.wasm.wasi2.resources import NEVER
+from wetware.wasm.wasi2.resources import UNOBTAINABLE
 from wetware.wasm.wasi2.threads import THREADS
 
 if TYPE_CHECKING:
@@ -113,12 +113,12 @@ class ComponentLinkage:
 
         Raises `LocalError` if a directory cannot be opened.
         """
-        files = self.get_ready(fiber)
+        files = self.precompile_helpers(fiber)
         if files is None or fiber.wasi is None:
             return Handles()
         return Handles(files.open(fiber, fiber.wasi))
 
-    def get_ready(self, fiber: Guest) -> FileStores | None:
+    def precompile_helpers(self, fiber: Guest) -> FileStores | None:
         """Return the factory for file stores, which is compiled on first use.
 
         Return None if the process has no granted directories.
@@ -215,7 +215,7 @@ class ComponentLinkage:
             ):
                 encoded = name.encode()
                 if item.raw[0] == capi.COMPONENT_ITEM_RESOURCE:
-                    resource = capi.component_resource_type_new_host(RESOURCES.get(name, NEVER))
+                    resource = capi.component_resource_type_new_host(RESOURCES.get(name, UNOBTAINABLE))
                     error = capi.component_linker_instance_add_resource(
                         instance, encoded, len(encoded), resource, destructor, 0, 0
                     )

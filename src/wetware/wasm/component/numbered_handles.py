@@ -67,7 +67,7 @@ def number_handles(component: bytes) -> bytes:
         if place.number in rewriters:
             cursor = Cursor(data, place.start, place.end, "a section of the component")
             pieces += section(place.number, _vector(cursor, rewriters[place.number]))
-            cursor.done()
+            cursor.expect_end()
         else:
             pieces.append(data[place.begin : place.end])
     return b"".join(pieces)

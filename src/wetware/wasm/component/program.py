@@ -18,7 +18,7 @@ from wetware.process.reasons import Exited, ExitReason, Limit
 from wetware.wasm import capi
 from wetware.wasm.component.linkage import RUN, ComponentLinkage
 from wetware.wasm.memory_budget import memory_budget
-from wetware.wasm.memory_maps import maps_for
+from wetware.wasm.memory_maps import memory_map_count
 from wetware.wasm.program import Program
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.interfaces import base_name, uses_native
@@ -108,7 +108,7 @@ class InstanceProgram(Program):
     ) -> None:
         super().__init__(engine, bytecode, cid, size, partial(memory_budget, memories, tables))
         self.counts = (-1, len(tables), len(memories))
-        self.maps = maps_for(len(memories))
+        self.maps = memory_map_count(len(memories))
         self._linkage = linkage  # keeps alive the callbacks that the linker points to
         self._linker = linker
         self._native = native  # whether the linker has `NATIVE` interfaces
@@ -118,8 +118,8 @@ class InstanceProgram(Program):
         """Start the call, and return its future. `fiber.keep` holds the call's memory until the end."""
         raise NotImplementedError
 
-    def get_ready(self, fiber: Guest) -> None:
-        self._linkage.get_ready(fiber)
+    def precompile_helpers(self, fiber: Guest) -> None:
+        self._linkage.precompile_helpers(fiber)
 
     def prepare(self, fiber: Guest) -> None:
         fiber.open_channel(abi.CHANNEL)  # a component has no descriptor numbers that could clash
@@ -131,13 +131,13 @@ class InstanceProgram(Program):
             self._linker, fiber.context, self._address, instance, error
         )
 
-    def following(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
         return None if phase else self.begin_call(fiber, instance, error)
 
     def guest_instance_ready(self, _fiber: Guest, _phase: int) -> bool:
         return False
 
-    def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
+    def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the exit reason for an abnormal exit.
 
         If a limit refused the process memory or a file, that limit is reported instead of `reason`.
@@ -145,7 +145,7 @@ class InstanceProgram(Program):
         files = fiber.handles.files if fiber.handles is not None else None
         if not fiber.refused_memory and files is not None and files.refused:
             return Limit("descriptors", None, fiber.limits.descriptors, str(reason))
-        return super().final(fiber, reason)
+        return super().abnormal_exit_reason(fiber, reason)
 
     def release_instance(self, fiber: Guest) -> None:
         if fiber.handles is not None:

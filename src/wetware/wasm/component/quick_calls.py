@@ -2,10 +2,10 @@
 
 The engine's C API turns each byte of a `list<u8>` into a 32-byte value, and a record into several
 allocations. A string, or a tuple of numbers, is passed in one piece. So the component calls such functions
-under other types (`FORMS`), which are added to the types of the imported instances. Bytes are passed as text
-(`bytes_as_text.py`), and a record result as the words of its memory layout. Small modules appended to the
-component convert between the two forms. Their functions replace the originals in the table through which the
-component calls the host:
+under other types (`FAST_VARIANTS`), which are added to the types of the imported instances. Bytes are passed
+as text (`bytes_as_text.py`), and a record result as the words of its memory layout. Small modules appended to
+the component convert between the two forms. Their functions replace the originals in the table through which
+the component calls the host:
 
     (core instance $buffer (instantiate $memory))
     (alias export $streams "ww-read" (func $read))
@@ -19,7 +19,7 @@ Invariants:
 2. A program sees no difference, even in the calls to its allocator.
 3. The table comes from wit-component, which all known toolchains use. A component without it, or with an
    unknown definition, is returned unchanged.
-4. Changing a form requires changing `PREPARATION`, so that cached code is not reused.
+4. Changing a form requires changing `REWRITE_VERSION`, so that cached code is not reused.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from wetware.errors import WetwareError
-from wetware.wasm.component.bytes_as_text import reader, writer
+from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
 from wetware.wasm.component.index_spaces import (
     ALIAS,
     CANON,
@@ -47,7 +47,7 @@ from wetware.wasm.loading.binary import Buffer, Cursor, leb, name_bytes, signed_
 from wetware.wasm.loading.module import read_module
 from wetware.wasm.wasi2.interfaces import base_name
 
-__all__ = ["quicken"]
+__all__ = ["rewrite_with_fast_calls"]
 
 _SHIMS: Final = "$imports"
 """The name that wit-component gives the table."""
@@ -87,7 +87,7 @@ class _Types:
 
 
 @dataclass(frozen=True, slots=True)
-class _Form:
+class _FastVariant:
     """The fast variant of a host function.
 
     Attributes:
@@ -181,27 +181,31 @@ _HASH: Final = ("lower", "upper")
 _STREAMS: Final = "wasi:io/streams"
 _FILES: Final = "wasi:filesystem/types"
 
-FORMS: Final = {
-    (_STREAMS, "[method]input-stream.read"): _Form("ww-read", _READ, "bytes", "i32 i64 i32", 12),
-    (_STREAMS, "[method]input-stream.blocking-read"): _Form(
+FAST_VARIANTS: Final = {
+    (_STREAMS, "[method]input-stream.read"): _FastVariant("ww-read", _READ, "bytes", "i32 i64 i32", 12),
+    (_STREAMS, "[method]input-stream.blocking-read"): _FastVariant(
         "ww-blocking-read", _READ, "bytes", "i32 i64 i32", 12
     ),
-    (_STREAMS, "[method]output-stream.write"): _Form("ww-write", _CONTENTS, "same", "i32 i32 i32 i32", 12),
-    (_STREAMS, "[method]output-stream.blocking-write-and-flush"): _Form(
+    (_STREAMS, "[method]output-stream.write"): _FastVariant(
+        "ww-write", _CONTENTS, "same", "i32 i32 i32 i32", 12
+    ),
+    (_STREAMS, "[method]output-stream.blocking-write-and-flush"): _FastVariant(
         "ww-blocking-write-and-flush", _CONTENTS, "same", "i32 i32 i32 i32", 12
     ),
-    (_FILES, "[method]descriptor.read"): _Form(
+    (_FILES, "[method]descriptor.read"): _FastVariant(
         "ww-read", (("length", "u64"), ("offset", "u64")), "bytes, end", "i32 i64 i64 i32", 16
     ),
-    (_FILES, "[method]descriptor.write"): _Form(
+    (_FILES, "[method]descriptor.write"): _FastVariant(
         "ww-write", (("buffer", "bytes"), ("offset", "u64")), "same", "i32 i32 i32 i64 i32", 16
     ),
-    (_FILES, "[method]descriptor.stat"): _Form("ww-stat", (), 13, "i32 i32", record=_STAT),
-    (_FILES, "[method]descriptor.stat-at"): _Form(
+    (_FILES, "[method]descriptor.stat"): _FastVariant("ww-stat", (), 13, "i32 i32", record=_STAT),
+    (_FILES, "[method]descriptor.stat-at"): _FastVariant(
         "ww-stat-at", _PATH, 13, "i32 i32 i32 i32 i32", record=_STAT
     ),
-    (_FILES, "[method]descriptor.metadata-hash"): _Form("ww-metadata-hash", (), 3, "i32 i32", record=_HASH),
-    (_FILES, "[method]descriptor.metadata-hash-at"): _Form(
+    (_FILES, "[method]descriptor.metadata-hash"): _FastVariant(
+        "ww-metadata-hash", (), 3, "i32 i32", record=_HASH
+    ),
+    (_FILES, "[method]descriptor.metadata-hash-at"): _FastVariant(
         "ww-metadata-hash-at", _PATH, 3, "i32 i32 i32 i32 i32", record=_HASH
     ),
 }
@@ -215,7 +219,7 @@ class _Call:
     table: int
     slot: int
     instance: int
-    form: _Form
+    form: _FastVariant
     lowered: Lowered
     old: int
 
@@ -288,7 +292,7 @@ class _ComponentRewriter:
         imported = self.spaces.instances[function.instance]
         if imported is None:
             return None
-        form = FORMS.get((base_name(imported[0]), function.name))
+        form = FAST_VARIANTS.get((base_name(imported[0]), function.name))
         if form is None:
             return None
         if form.gives in ("bytes", "bytes, end") and lowered.realloc is None:
@@ -303,7 +307,7 @@ class _ComponentRewriter:
             if kind is None:
                 return False
             types = self.types[call.instance] = _Types(kind)
-        name = next(name for (_, name), form in FORMS.items() if form is call.form)
+        name = next(name for (_, name), form in FAST_VARIANTS.items() if form is call.form)
         was = types.instance.functions.get(name)
         return was is not None and call.form.declare(types, was)
 
@@ -390,12 +394,12 @@ def _wrapper_module_text(calls: dict[int, _Call]) -> str:
     memories = '(import "" "m" (memory $guest 0)) (import "buffer" "m" (memory $buffer 0))'
     return (
         f'(module (import "" "t" (table 0 funcref)) {memories} {" ".join(imports)} '
-        f"{writer('as_text', '$guest', '$buffer')} {reader('as_bytes', '$buffer', '$guest')} "
+        f"{encoder_wat('as_text', '$guest', '$buffer')} {decoder_wat('as_bytes', '$buffer', '$guest')} "
         f"{' '.join(bodies)} {' '.join(elements)})"
     )
 
 
-def _read_function_body(n: int, form: _Form) -> str:
+def _read_function_body(n: int, form: _FastVariant) -> str:
     """Return a function body that reads text into the buffer, and decodes it into new memory."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(1, last))
@@ -413,7 +417,7 @@ def _read_function_body(n: int, form: _Form) -> str:
         (i32.store $guest offset=8 {answer} (local.get $size))"""
 
 
-def _write_function_body(n: int, form: _Form) -> str:
+def _write_function_body(n: int, form: _FastVariant) -> str:
     """Return a function body that writes bytes as text, or calls the original for large writes."""
     last = len(form.signature.split()) - 1
     rest = " ".join(f"(local.get {index})" for index in range(3, last))
@@ -429,7 +433,7 @@ def _reference(kind: ValueType) -> bytes:
     return _CODES[kind] if isinstance(kind, str) else signed_leb(kind or 0)
 
 
-def quicken(source: bytes) -> bytes:
+def rewrite_with_fast_calls(source: bytes) -> bytes:
     """Rewrite a component to use fast host calls. Return it unchanged if that is not possible."""
     try:
         return _ComponentRewriter(view_of(source)).run() or source

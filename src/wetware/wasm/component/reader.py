@@ -69,13 +69,13 @@ def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None
         number, size = cursor.byte(), cursor.unsigned()
         start = cursor.skip(size)
         if number > _LAST_SECTION:
-            raise cursor.wrong(f"has a section with the unknown id {number}")
+            raise cursor.malformed_error(f"has a section with the unknown id {number}")
         section = Cursor(data, start, cursor.pos, "a section of the component")
         if number == _CORE_MODULE:
             _read_core(data, start, cursor.pos, info)
         elif number == _COMPONENT:
             if cursor.pos - start < 8:
-                raise section.short()
+                raise section.truncated_error()
             _read(data, Cursor(data, start + 8, cursor.pos, "a nested component"), info, depth + 1)
         elif number == _CORE_INSTANCES:
             info.instances += section.unsigned()
@@ -111,7 +111,7 @@ def read_name(cursor: Cursor) -> str:
     """Read the name of an import or export."""
     form = cursor.byte()
     if form > 2:
-        raise cursor.wrong(f"has a name with the unknown encoding {form}")
+        raise cursor.malformed_error(f"has a name with the unknown encoding {form}")
     name = cursor.name(MAX_NAME_BYTES)
     if form == 2:  # attributes, such as the suffix of a version
         for _ in range(cursor.unsigned()):
@@ -124,7 +124,7 @@ def read_description(cursor: Cursor) -> str:
     """Read the description of an import or export, and return the name of its sort."""
     sort = cursor.byte()
     if sort >= len(_SORTS):
-        raise cursor.wrong(f"declares an item of the unknown sort {sort}")
+        raise cursor.malformed_error(f"declares an item of the unknown sort {sort}")
     if sort == 0:
         cursor.byte()
         cursor.unsigned()
@@ -154,7 +154,7 @@ def _read_exports(cursor: Cursor, info: ComponentInfo) -> None:
         name = read_name(cursor)
         sort = cursor.byte()
         if sort >= len(_SORTS):
-            raise cursor.wrong(f"exports an item of the unknown sort {sort}")
+            raise cursor.malformed_error(f"exports an item of the unknown sort {sort}")
         if sort == 0:
             cursor.byte()
         cursor.unsigned()

@@ -43,7 +43,7 @@ __all__ = [
     "flags",
     "list_of",
     "option",
-    "own",
+    "owned_resource",
     "parameters",
     "put_text",
     "record",
@@ -55,8 +55,8 @@ __all__ = [
     "u16",
     "u32",
     "u64",
+    "u64_tuple",
     "variant",
-    "words",
 ]
 
 MAX_ITEMS: Final = 10_000
@@ -314,7 +314,7 @@ def tuple_of(*shapes: Shape) -> Shape:
     return encode
 
 
-def words(count: int) -> Shape:
+def u64_tuple(count: int) -> Shape:
     """Return the encoder for a tuple of `count` 64-bit integers."""
     layout, kinds = struct.Struct("<" + "8xQ16x" * count), bytes([_U64]) * count
 
@@ -389,7 +389,7 @@ def variant(**cases: Shape | None) -> Shape:
     return encode
 
 
-def own(resource: int) -> Shape:
+def owned_resource(resource: int) -> Shape:
     """Return an encoder that passes a host object to the guest as a new owned resource of this type."""
 
     def encode(value: Any, caller: Caller, context: int) -> bytes:

@@ -88,7 +88,7 @@ class ChannelSocket:
             self._loop.remove_reader(self._socket)
 
     @property
-    def over(self) -> bool:
+    def is_finished(self) -> bool:
         """Whether the guest has stopped writing to this channel."""
         return not self._reads
 

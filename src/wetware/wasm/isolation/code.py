@@ -206,7 +206,7 @@ class WorkerCodes:
 def _code_for_snapshot(code: WorkerCode, state: State) -> WorkerCode:
     """Return a program's code for processes that resume from a snapshot."""
     image = state.image
-    whole = MemoryImage(image.file).after(image.size, image.parts())
+    whole = MemoryImage(image.file).derive(image.size, image.parts())
     runs = [(run.begin, run.size, run.offset) for run in whole.runs]
     pages = whole.runs[0].file  # a snapshot always has dirty pages
     details = runs, image.size, state.name, state.files, state.clock, state.cpu_ns

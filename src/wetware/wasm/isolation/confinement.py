@@ -23,14 +23,14 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.errors import InternalError
 from wetware.wasm.isolation.files import landlock_version, restrict_files
-from wetware.wasm.isolation.system_calls import filters_calls, restrict_calls
+from wetware.wasm.isolation.system_calls import has_seccomp_filter, restrict_calls
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.isolation.messages import Task
 
-__all__ = ["confine", "missing_walls"]
+__all__ = ["confine", "missing_isolation_layers"]
 
 _PR_SET_NO_NEW_PRIVS: Final = 38
 _WORKER_OVERHEAD_BYTES: Final = 1024 * 1024 * 1024
@@ -41,12 +41,12 @@ _CPU_GRACE_SECONDS: Final = 2
 """How long a guest may exceed its CPU limit before the kernel kills it, in case the node fails to."""
 
 
-def missing_walls() -> list[str]:
+def missing_isolation_layers() -> list[str]:
     """Return the names of the isolation layers that this system lacks."""
     missing = []
     if not landlock_version():
         missing.append("Landlock")
-    if not (filters_calls() and Path("/proc/sys/kernel/seccomp").exists()):
+    if not (has_seccomp_filter() and Path("/proc/sys/kernel/seccomp").exists()):
         missing.append("seccomp")
     return missing
 

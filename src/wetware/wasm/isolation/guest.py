@@ -35,8 +35,9 @@ if TYPE_CHECKING:
 
     from wetware.base.deadline import Deadline
     from wetware.process.budget import Budgets
+    from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.isolation.code import WorkerCode
-    from wetware.wasm.isolation.rested import WorkerSnapshot
+    from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
     from wetware.wasm.limits import Limits
     from wetware.wasm.node_memory import NodeMemory
     from wetware.wasm.program import Program
@@ -45,7 +46,6 @@ if TYPE_CHECKING:
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
-    from wetware.wasm.written_pages import HeldFile
 
 __all__ = ["IsolatedGuest", "Worker"]
 
@@ -136,7 +136,7 @@ class IsolatedGuest:
         charged: The CPU time charged to the budgets so far, in nanoseconds.
     """
 
-    maps = 0  # it uses no memory maps in the node's own process
+    memory_map_count = 0  # it uses no memory maps in the node's own process
 
     def __init__(
         self,
@@ -183,7 +183,7 @@ class IsolatedGuest:
         self._cpu_before = 0
         self._resident_before = 0
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        self._snapshot_request: tuple[HeldFile, Callable[[WorkerSnapshot | Exception], object]] | None = None
+        self._snapshot_request: tuple[OwnedFile, Callable[[WorkerSnapshot | Exception], object]] | None = None
 
     def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
         """See `Fiber.connect`."""
@@ -206,7 +206,7 @@ class IsolatedGuest:
         """The bytes that the guest has printed. Output written directly to files is counted at exit."""
         return max(self._reported_output_bytes, 0 if self._server is None else self._server.written)
 
-    def held(self) -> int:
+    def private_memory_bytes(self) -> int:
         """Return the guest's memory use in bytes.
 
         This is the larger of the size that the worker reported and the measured growth of the worker process.
@@ -231,7 +231,7 @@ class IsolatedGuest:
             self._call_later("deadline", min(deadline, _MAX_DEADLINE_SECONDS), self._expire)
 
     def _expire(self) -> None:
-        if self.deadline is not None and (left := self.deadline.left(self.cpu_ns / 1e9)):
+        if self.deadline is not None and (left := self.deadline.seconds_left(self.cpu_ns / 1e9)):
             self._call_later("deadline", left, self._expire)
             return
         self.end(Limit("deadline", self.limits.deadline, self.limits.deadline))
@@ -319,7 +319,7 @@ class IsolatedGuest:
             return
         self.ending = reason
         if self.worker is not None and self._server is not None:
-            self.cpu_ns, self.held()  # take a last sample while the worker exists
+            self.cpu_ns, self.private_memory_bytes()  # take a last sample while the worker exists
             self.worker.signal(signal.SIGKILL)
             self._server.discard()
         else:
@@ -341,9 +341,9 @@ class IsolatedGuest:
         """Return the compiled code of one of the program's Python files."""
         return self.program.module_code(asker, path)
 
-    def take_at_rest(self, callback: Callable[[WorkerSnapshot | Exception], object]) -> None:
-        """Like `resumed.take_at_rest`, but `callback` is called on the event loop."""
-        from wetware.wasm.isolation.rested import new_file
+    def capture_when_idle(self, callback: Callable[[WorkerSnapshot | Exception], object]) -> None:
+        """Like `resumed.capture_when_idle`, but `callback` is called on the event loop."""
+        from wetware.wasm.isolation.worker_snapshot import new_file
 
         if self._server is None:
             callback(LocalError("this session has not started yet, or has ended"))
@@ -352,8 +352,8 @@ class IsolatedGuest:
         self._snapshot_request = file, callback
         self._server.request_snapshot(os.fdopen(os.dup(file.descriptor), "wb"))
 
-    def rested(self, content: bytes) -> None:
-        from wetware.wasm.isolation.rested import WorkerSnapshot
+    def on_snapshot_written(self, content: bytes) -> None:
+        from wetware.wasm.isolation.worker_snapshot import WorkerSnapshot
 
         if self._snapshot_request is None:
             raise MessageError("the worker sent a snapshot that was not requested")
@@ -364,10 +364,10 @@ class IsolatedGuest:
         except LocalError as error:
             callback(error)
 
-    def holds(self, count: int) -> None:
+    def on_memory_size(self, count: int) -> None:
         """Record the guest's new memory size, and end the guest if that exceeds a limit."""
         self.size = count
-        over = self._memory.cover(self)
+        over = self._memory.charge_growth(self)
         if over is not None:
             self.end(over)
 
@@ -376,11 +376,11 @@ class IsolatedGuest:
             self._reported_reason = reason_of(reported)
             self._reported_output_bytes, self.memory_bytes = int(reported["output"]), int(reported["memory"])
         except (MessageError, KeyError, TypeError, ValueError) as error:
-            self.refused(error)
+            self.on_protocol_error(error)
         else:
             self._finish()
 
-    def refused(self, error: Exception) -> None:
+    def on_protocol_error(self, error: Exception) -> None:
         """End the guest, because its worker has violated the protocol."""
         self._reported_reason = Trapped(f"its worker was taken over, or is broken: {error}")
         self.end(self._reported_reason)
@@ -410,10 +410,10 @@ class IsolatedGuest:
         reason = self.ending or self._reported_reason
         if reason is None or self._ended is None:
             return
-        if self.ending is None and not all(carrier.over for carrier in self._relays):
+        if self.ending is None and not all(carrier.is_finished for carrier in self._relays):
             return
         report, self._ended = self._ended, None
-        self.cpu_ns, self.held()
+        self.cpu_ns, self.private_memory_bytes()
         self.close()
         report(reason)
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 if TYPE_CHECKING:
     from wetware.wasm.fiber import Fiber
 
-__all__ = ["GuestWatch", "Signals", "Slices"]
+__all__ = ["GuestWatch", "SignalInterrupter", "SliceTimer"]
 
 TICK_SECONDS: Final = 0.01
 MAX_IDLE_TICKS: Final = 50
@@ -30,7 +30,7 @@ MAX_IDLE_TICKS: Final = 50
 class Pollable(Protocol):
     """An object that the watch thread polls."""
 
-    def show(self, *, last: bool = False) -> bool:
+    def poll_output(self, *, last: bool = False) -> bool:
         """Flush new output, and return True if there was any activity.
 
         `last` is true for the final poll before the watch thread goes to sleep.
@@ -64,14 +64,14 @@ class GuestWatch:
             idle = 0
             while idle < MAX_IDLE_TICKS:
                 self._never.wait(TICK_SECONDS)
-                idle = 0 if watched.show() else idle + 1
+                idle = 0 if watched.poll_output() else idle + 1
             self._wakeup.clear()
             for _ in range(3):  # the guest may be about to write, or to compute
-                watched.show(last=True)
+                watched.poll_output(last=True)
                 self._never.wait(TICK_SECONDS)
 
 
-class Slices:
+class SliceTimer:
     """Time slices for a Python guest that can be interrupted, buffers its output, or has threads.
 
     This is for native code with epochs, which the watch thread advances.
@@ -101,7 +101,7 @@ class Slices:
         """Record that the guest has stopped computing."""
         self._is_computing = False
 
-    def show(self, *, last: bool = False) -> bool:
+    def poll_output(self, *, last: bool = False) -> bool:
         """End the guest's current time slice if the guest is computing, and return True in that case."""
         if self._is_computing:
             self._fiber.program.engine.tick()
@@ -110,7 +110,7 @@ class Slices:
         return self._is_computing
 
 
-class Signals(Slices):
+class SignalInterrupter(SliceTimer):
     """Interrupts a guest that cannot be preempted, by signalling the guest when the node sends data.
 
     This is for native code that was compiled without epoch checks. The guest's signal handler asks the host
@@ -140,7 +140,7 @@ class Signals(Slices):
         with self.lock:
             super().end()
 
-    def show(self, *, last: bool = False) -> bool:
+    def poll_output(self, *, last: bool = False) -> bool:
         """Signal a computing guest, and flush its output. Return True if the guest is computing."""
         with self.lock:
             interrupt = self._fiber.interrupt
@@ -151,7 +151,7 @@ class Signals(Slices):
                 threads.request_yield()
         gathered = self._fiber.gathered
         if gathered is not None:
-            gathered.show(last=last)
+            gathered.poll_output(last=last)
         if last and self._is_computing:
             self._watch.start_watching(self)
         return self._is_computing

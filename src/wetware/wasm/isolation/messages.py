@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.recipes import Recipe
     from wetware.wasm.limits import Limits
 
-__all__ = ["Directory", "MessageError", "Messages", "Stream", "Task", "message", "reason_of"]
+__all__ = ["Directory", "MessageError", "MessageParser", "Stream", "Task", "message", "reason_of"]
 
 # --- from the worker ---
 WRITE: Final = 1
 """A write to an output. The payload is the descriptor (one byte), followed by the data."""
-SHOW: Final = 2
+FLUSH: Final = 2
 """A request to flush an output, because the guest is about to wait. The payload is the descriptor."""
 CLOSE: Final = 3
 """A notice that the guest has closed a stream. The payload is the descriptor."""
@@ -38,7 +38,7 @@ POLL_INPUT: Final = 5
 """A query for the number of bytes available on stdin; answered by `AVAILABLE`."""
 ENDED: Final = 6
 """The guest's exit reason, as JSON; the last message."""
-HOLDS: Final = 7
+MEMORY_SIZE: Final = 7
 """The size of the guest's memory in bytes (u64); sent before the guest waits, if it has changed."""
 CODE: Final = 8
 """A request for the compiled code of a Python file, by file name; answered by `MODULE`."""
@@ -48,7 +48,7 @@ CONNECT: Final = 10
 """A request to connect: the connection id and port (u32 each), and the address; answered by `CONNECTED`."""
 HANG_UP: Final = 11
 """A notice that the guest has closed a connection. The payload is the connection id (u32)."""
-RESTED: Final = 12
+SNAPSHOT_WRITTEN: Final = 12
 """A notice that the requested snapshot is written. The payload is three sizes (u64), or an error message."""
 # --- from the node ---
 TASK: Final = 16
@@ -70,7 +70,7 @@ ADDRESSES: Final = 21
 CONNECTED: Final = 22
 """The connection id, and an error message. If the message is empty, the connected socket is attached."""
 
-REST: Final = 23
+SNAPSHOT_REQUEST: Final = 23
 """A request for a snapshot when the guest is next idle. The snapshot file is attached."""
 
 MAX_CHUNK_BYTES: Final = 64 * 1024
@@ -92,7 +92,7 @@ def message(kind: int, content: bytes | bytearray | memoryview = b"") -> bytes:
     return b"".join((_HEADER.pack(kind, len(content)), content))
 
 
-class Messages:
+class MessageParser:
     """Splits received bytes into messages."""
 
     __slots__ = ("_buffer", "_max_bytes")

@@ -44,7 +44,7 @@ class NetworkServer:
         self._hung_up: set[int] = set()
         self._open: dict[int, tuple[Connecting, ChannelSocket]] = {}
 
-    def ask(self, kind: int, content: bytes) -> None:
+    def handle_request(self, kind: int, content: bytes) -> None:
         """Handle a request from the worker. Raises `MessageError`."""
         if kind == messages.LOOKUP:
             found = self._network.lookup(content[:_MAX_NAME_BYTES].decode(errors="replace"))
@@ -64,7 +64,7 @@ class NetworkServer:
         address = content[2 * U32.size :][:_MAX_NAME_BYTES].decode(errors="replace")
         self._pending[number] = self._network.connect(address, port)
 
-    def look(self, waker: Waker) -> None:
+    def report_connections(self, waker: Waker) -> None:
         """Tell the worker which pending connections have succeeded or failed."""
         for number, connecting in list(self._pending.items()):
             if not connecting.ready(waker):
@@ -91,7 +91,7 @@ class NetworkServer:
     def _close_if_drained(self, number: int) -> None:
         """Close a connection if the guest has closed its socket and all of the guest's bytes have arrived."""
         connecting, carrier = self._open[number]
-        if carrier.over and number in self._hung_up:
+        if carrier.is_finished and number in self._hung_up:
             del self._open[number]
             self._hung_up.discard(number)
             carrier.close()

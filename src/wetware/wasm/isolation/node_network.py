@@ -83,7 +83,7 @@ class NodeNetwork:
         self._send_request(messages.CONNECT, number + U32.pack(port) + address.encode())
         return connecting
 
-    def stirred(self, _waker: Waker) -> bool:
+    def take_activity(self, _waker: Waker) -> bool:
         news, self.news = self.news, False
         return news
 
@@ -92,7 +92,7 @@ class NodeNetwork:
         self._link.send(kind, content)
         self._link.drain()
 
-    def answered(self, kind: int, content: bytes, files: list[int]) -> None:
+    def on_response(self, kind: int, content: bytes, files: list[int]) -> None:
         """Handle a response from the node."""
         if kind == messages.ADDRESSES:
             self._found.append(json.loads(content))

@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.types import MemoryType, TableType
     from wetware.wasm.memory_budget import MemoryBudget
     from wetware.wasm.program import Needs, Program
-    from wetware.wasm.python.landmarks import Landmarks
+    from wetware.wasm.python.interpreter_addresses import InterpreterAddresses
     from wetware.wasm.python.program import PythonProgram
-    from wetware.wasm.wasi2.file_tree import Saved
+    from wetware.wasm.wasi2.file_tree import SavedFile
 
 __all__ = ["ComponentRecipe", "CoreRecipe", "Engines", "PythonRecipe", "Recipe", "ResumedRecipe"]
 
@@ -67,7 +67,7 @@ class Engines:
     def components(self, *, command: bool = False) -> tuple[Engine, ComponentLinkage]:
         """Return the engine and linkage for components. `command` selects a command node's configuration."""
         if command not in self._components:
-            import wetware.wasm.isolation.rested
+            import wetware.wasm.isolation.worker_snapshot
             import wetware.wasm.python.program
             import wetware.wasm.python.runner  # noqa: F401 - for workers forked after this
             from wetware.wasm.component.linkage import ComponentLinkage
@@ -140,7 +140,7 @@ class PythonRecipe:
     interpreter: bytes
     memories: list[MemoryType]
     tables: list[TableType]
-    landmarks: Landmarks
+    landmarks: InterpreterAddresses
     sources: Sequence[tuple[bytes, bytes]]
     worker: bool
     modules: tuple[str, ...]
@@ -155,7 +155,7 @@ class PythonRecipe:
         self, engines: Engines, cid: Cid, size: int, code: str, image: str, *modules: str
     ) -> PythonProgram:
         """Like `CoreRecipe.make`. `image` is the file with the initial memory image."""
-        import wetware.wasm.isolation.rested  # noqa: F401 - nothing can be imported behind the walls
+        import wetware.wasm.isolation.worker_snapshot  # noqa: F401 - nothing can be imported behind the walls
         from wetware.wasm.image_memory import MemoryImage
         from wetware.wasm.python.interpreter_files import Parts
         from wetware.wasm.python.program import PythonProgram
@@ -186,7 +186,7 @@ class ResumedRecipe:
     runs: Sequence[tuple[int, int, int]]
     memory: int
     name: str
-    state_files: Sequence[Saved]
+    state_files: Sequence[SavedFile]
     clock: int
     cpu_ns: int
 
@@ -197,12 +197,12 @@ class ResumedRecipe:
 
     def make(self, engines: Engines, cid: Cid, size: int, code: str, image: str, *others: str) -> Program:
         """Like `PythonRecipe.make`. The last file has the changed pages."""
+        from wetware.wasm.dirty_pages import OwnedFile
         from wetware.wasm.memory_image import MemoryImage, Run
         from wetware.wasm.python.resumed import ResumedProgram, State
-        from wetware.wasm.written_pages import HeldFile
 
         *modules, pages = others
-        file = HeldFile(pages)
+        file = OwnedFile(pages)
         runs = [Run(begin, count, file, offset) for begin, count, offset in self.runs]
         program = self.python.make(engines, cid, size, code, image, *modules)
         content = MemoryImage(image, runs, self.memory)

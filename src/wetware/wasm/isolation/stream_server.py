@@ -19,7 +19,7 @@ from collections import deque
 from typing import IO, TYPE_CHECKING, Any, Final, Protocol
 
 from wetware.wasm.isolation import messages
-from wetware.wasm.isolation.messages import U32, U64, MessageError, Messages, message
+from wetware.wasm.isolation.messages import U32, U64, MessageError, MessageParser, message
 from wetware.wasm.isolation.network_server import NetworkServer
 from wetware.wasm.streams.inputs import InheritedInput
 
@@ -39,16 +39,16 @@ _MAX_READ_BYTES: Final = 256 * 1024
 class Listener(Protocol):
     """The receiver of a worker's messages about its guest.
 
-    Exactly one call of `ended`, `lost` or `refused` is made.
+    Exactly one call of `ended`, `lost` or `on_protocol_error` is made.
     """
 
-    def holds(self, count: int) -> None:
+    def on_memory_size(self, count: int) -> None:
         """Record the size of the guest's memory, in bytes."""
 
     def module_code(self, asker: StreamServer, path: str) -> bytes | None:
         """See `Program.module_code`."""
 
-    def rested(self, report: bytes) -> None:
+    def on_snapshot_written(self, report: bytes) -> None:
         """Handle the worker's report of a snapshot, or of its failure. Raises `MessageError`."""
 
     def ended(self, reported: Any) -> None:
@@ -57,7 +57,7 @@ class Listener(Protocol):
     def lost(self) -> None:
         """Handle the worker's socket closing without a final message."""
 
-    def refused(self, error: Exception) -> None:
+    def on_protocol_error(self, error: Exception) -> None:
         """Handle a protocol violation by the worker."""
 
 
@@ -92,7 +92,7 @@ class StreamServer:
         self._outputs = outputs
         self._listener = listener
         self._loop = asyncio.get_running_loop()
-        self._received = Messages()
+        self._received = MessageParser()
         self._pending: tuple[int, bytes] | None = None  # the message that is waiting for output space
         self._stdin_request: tuple[int, int] | None = None  # the guest's request for stdin: kind and limit
         self._requested_module: str | None = None  # the module whose code the guest waits for
@@ -169,7 +169,7 @@ class StreamServer:
 
     def request_snapshot(self, file: IO[bytes]) -> None:
         """Ask the worker to write a snapshot to a file when the guest is next idle."""
-        self._send(messages.REST, b"", file)
+        self._send(messages.SNAPSHOT_REQUEST, b"", file)
 
     def _send(self, kind: int, content: bytes, file: socket.socket | IO[bytes] | None = None) -> None:
         if file is None and not self._messages_with_files:
@@ -215,7 +215,7 @@ class StreamServer:
             return
         try:
             if self._network is not None:
-                self._network.look(self)
+                self._network.report_connections(self)
             self._send_module_code()
             if self._stdin_request is not None:
                 self._answer(*self._stdin_request)
@@ -229,7 +229,7 @@ class StreamServer:
                     return
         except MessageError as error:
             self.close()
-            self._listener.refused(error)
+            self._listener.on_protocol_error(error)
             return
         self._read(on=True)
 
@@ -240,22 +240,22 @@ class StreamServer:
         """
         if kind == messages.WRITE and content:
             return self._write(content[0], content[1:])
-        if kind in {messages.SHOW, messages.CLOSE} and len(content) == 1:
+        if kind in {messages.FLUSH, messages.CLOSE} and len(content) == 1:
             self._on_stream(kind, content[0])
         elif kind == messages.READ and len(content) == U32.size:
             self._answer(kind, U32.unpack(content)[0])
         elif kind == messages.POLL_INPUT:
             self._answer(kind, 0)
         elif kind in {messages.LOOKUP, messages.CONNECT, messages.HANG_UP} and self._network is not None:
-            self._network.ask(kind, content)
-            self._network.look(self)
+            self._network.handle_request(kind, content)
+            self._network.report_connections(self)
         elif kind == messages.CODE:
             self._requested_module = content.decode(errors="replace")
             self._send_module_code()
-        elif kind == messages.HOLDS and len(content) == U64.size:
-            self._listener.holds(U64.unpack(content)[0])
-        elif kind == messages.RESTED:
-            self._listener.rested(content)
+        elif kind == messages.MEMORY_SIZE and len(content) == U64.size:
+            self._listener.on_memory_size(U64.unpack(content)[0])
+        elif kind == messages.SNAPSHOT_WRITTEN:
+            self._listener.on_snapshot_written(content)
         elif kind == messages.ENDED:
             self._end(content)
         else:
@@ -278,7 +278,7 @@ class StreamServer:
         return True
 
     def _on_stream(self, kind: int, descriptor: int) -> None:
-        if kind == messages.SHOW:
+        if kind == messages.FLUSH:
             if descriptor in self._outputs:
                 self._outputs[descriptor].suspend()
             return

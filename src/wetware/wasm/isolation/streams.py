@@ -18,7 +18,7 @@ import socket
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.isolation import messages
-from wetware.wasm.isolation.messages import U32, Messages, message
+from wetware.wasm.isolation.messages import U32, MessageParser, message
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,7 +51,7 @@ class Link:
         self._socket = connection
         self._unsent = b""
         self._sent = 0
-        self._received = Messages(max_bytes=1 << 32)
+        self._received = MessageParser(max_bytes=1 << 32)
         self.outputs: dict[int, NodeOutput] = {}
         self.stdin: NodeInput | None = None
         self.code = NodeCode(self)
@@ -121,14 +121,14 @@ class Link:
                 if output is not None:
                     output.broken = U32.unpack_from(content, 1)[0]
             elif kind == messages.MODULE:
-                self.code.answered(content)
-            elif kind == messages.REST:
+                self.code.on_response(content)
+            elif kind == messages.SNAPSHOT_REQUEST:
                 self.rest(self._files.pop(0))
             elif kind in {messages.ADDRESSES, messages.CONNECTED}:
                 if self.network is not None:
-                    self.network.answered(kind, content, self._files)
+                    self.network.on_response(kind, content, self._files)
             elif self.stdin is not None:
-                self.stdin.answered(kind, content)
+                self.stdin.on_response(kind, content)
         asking, self.asking = self.asking, None
         if asking is not None:
             asking.wake()
@@ -145,7 +145,7 @@ class NodeCode:
         self._asked = False
         self._answer: bytes | None = None
 
-    def answered(self, content: bytes) -> None:
+    def on_response(self, content: bytes) -> None:
         """Handle the node's response."""
         self._answer = content
 
@@ -173,7 +173,7 @@ class NodeInput:
         self._available: int | None = None
         self.filetype = filetype
 
-    def answered(self, kind: int, content: bytes) -> None:
+    def on_response(self, kind: int, content: bytes) -> None:
         """Handle the node's response."""
         self._asked = 0
         if kind == messages.INPUT:
@@ -181,7 +181,7 @@ class NodeInput:
         else:
             self._available = U32.unpack(content)[0]
 
-    def _ask(self, waker: Waker, kind: int, content: bytes = b"") -> None:
+    def _request(self, waker: Waker, kind: int, content: bytes = b"") -> None:
         self._link.asking = waker
         if not self._asked:
             self._asked = kind  # set first, because `send` may already receive the response
@@ -191,7 +191,7 @@ class NodeInput:
     def read(self, waker: Waker, limit: int) -> bytes | None:
         answer = self._answer
         if answer is None:
-            self._ask(waker, messages.READ, U32.pack(limit))
+            self._request(waker, messages.READ, U32.pack(limit))
             return None
         self._available = None
         self._answer = answer[limit:] or None  # the node may have read ahead
@@ -201,7 +201,7 @@ class NodeInput:
         if self._answer is not None:
             return len(self._answer)
         if self._available is None:
-            self._ask(waker, messages.POLL_INPUT)
+            self._request(waker, messages.POLL_INPUT)
         return self._available
 
     def close(self) -> None:
@@ -253,7 +253,7 @@ class NodeOutput:
         return False
 
     def suspend(self) -> None:
-        if self._partial and self._link.send(messages.SHOW, self._descriptor):
+        if self._partial and self._link.send(messages.FLUSH, self._descriptor):
             self._partial = False
 
     def close(self) -> None:

@@ -17,7 +17,7 @@ import platform
 import struct
 from typing import Final
 
-__all__ = ["filter_program", "filters_calls", "restrict_calls"]
+__all__ = ["filter_program", "has_seccomp_filter", "restrict_calls"]
 
 # The numbers on x86_64 and aarch64, or None if the call does not exist. The most frequent come first.
 _BASE_SYSCALLS: Final = {
@@ -172,7 +172,7 @@ def filter_program(machine: str, pid: int, *, files: bool, writable: bool = Fals
     return b"".join(struct.pack("<HBBI", *instruction) for instruction in (*code, refuse, allow))
 
 
-def filters_calls() -> bool:
+def has_seccomp_filter() -> bool:
     """Return whether there is a filter for this architecture."""
     return platform.machine() in _MACHINES
 

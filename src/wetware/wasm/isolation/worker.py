@@ -28,7 +28,7 @@ from wetware.process.reasons import ExitReason, Trapped
 from wetware.wasm.fiber import BLOCKED, ENDED, Fiber
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.confinement import confine
-from wetware.wasm.isolation.guest_watch import GuestWatch, Signals, Slices
+from wetware.wasm.isolation.guest_watch import GuestWatch, SignalInterrupter, SliceTimer
 from wetware.wasm.isolation.messages import U64
 from wetware.wasm.isolation.node_network import NodeNetwork, socket_of
 from wetware.wasm.isolation.streams import FileOutput, Link, NodeInput, NodeOutput
@@ -66,7 +66,7 @@ class SingleFiberScheduler:
         self._held = 0
         self._relays: list[_ChannelSocket] = []
         self._network: NodeNetwork | None = None
-        self.slices: Slices | None = None
+        self.slices: SliceTimer | None = None
         self.clock: Any = self
         self.loop_thread: Any = self
 
@@ -77,8 +77,8 @@ class SingleFiberScheduler:
     def wake_at(self, _fiber: Fiber, deadline: int) -> None:
         self._wake_at = deadline if self._wake_at is None else min(self._wake_at, deadline)
 
-    def cover(self, _fiber: Fiber) -> None:
-        """Do nothing, because the node enforces the guest's memory limits (`IsolatedGuest.held`)."""
+    def charge_growth(self, _fiber: Fiber) -> None:
+        """Do nothing, because the node enforces the guest's memory limits (`IsolatedGuest.private_memory_bytes`)."""
 
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
         callback()
@@ -89,7 +89,7 @@ class SingleFiberScheduler:
         fiber.woken = fiber.woken or came
         return came
 
-    def takes_over(self, _fiber: Fiber) -> bool:
+    def should_take_over(self, _fiber: Fiber) -> bool:
         return False
 
     # --- the event loop's methods, for channels ---
@@ -99,7 +99,7 @@ class SingleFiberScheduler:
     call_soon_threadsafe = call_soon
 
     # --- the worker's own ---
-    def carry(self, connection: socket.socket, *, connected: bool = True) -> Channel:
+    def socket_channel(self, connection: socket.socket, *, connected: bool = True) -> Channel:
         """Return a channel for the guest that is backed by a socket."""
         channel = Channel(connected=connected, loop=cast("asyncio.AbstractEventLoop", self))
         self._relays.append(_ChannelSocket(connection, channel))
@@ -107,7 +107,7 @@ class SingleFiberScheduler:
 
     def open_network(self) -> NodeNetwork:
         """Return the network for the guest's sockets."""
-        self._network = self._link.network = NodeNetwork(self._link, self.carry)
+        self._network = self._link.network = NodeNetwork(self._link, self.socket_channel)
         return self._network
 
     def finish(self) -> None:
@@ -119,11 +119,11 @@ class SingleFiberScheduler:
         """Handle messages and transfer bytes without blocking. Return True if anything arrived."""
         came = self._link.receive()
         for carrier in list(self._relays):
-            if carrier.turn():
+            if carrier.pump():
                 came = True
                 if self._network is not None:
                     self._network.news = True
-            if carrier.over:
+            if carrier.is_finished:
                 self._relays.remove(carrier)
                 carrier.close()
         return came
@@ -142,9 +142,9 @@ class SingleFiberScheduler:
                     outcome, fiber.reason = ENDED, fiber.over
                 if outcome == BLOCKED:
                     fiber.flush_output()
-                    if (held := fiber.held()) != self._held:
+                    if (held := fiber.private_memory_bytes()) != self._held:
                         self._held = held
-                        self._link.send(messages.HOLDS, U64.pack(held))
+                        self._link.send(messages.MEMORY_SIZE, U64.pack(held))
                     if not self._woken:  # otherwise the event has already arrived, and waiting could hang
                         self._wait()
                 elif outcome != ENDED:
@@ -201,7 +201,7 @@ class _ChannelSocket:
         )
 
     @property
-    def over(self) -> bool:
+    def is_finished(self) -> bool:
         """Whether no more bytes can cross the socket."""
         return (self._write_closed or not self._writes) and not self._unsent and self._channel.reader.closed
 
@@ -245,7 +245,7 @@ class _ChannelSocket:
         with contextlib.suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR if self._channel.reader.closed else socket.SHUT_WR)
 
-    def turn(self) -> bool:
+    def pump(self) -> bool:
         """Send and receive without blocking. Return True if any bytes moved, or an EOF arrived."""
         came = self._flush()
         while self._reads and self._has_space():
@@ -292,12 +292,12 @@ def _fiber(
     program = task.recipe.make(engines, Cid(task.cid), task.size, *(f"/proc/self/fd/{fd}" for fd in native))
     for descriptor in native:
         os.close(descriptor)
-    program.take_module_code(link.code)
+    program.set_module_source(link.code)
     channel, listening, late = None, False, False
     if task.channel is not None:
         listening, late = task.channel
-        channel = scheduler.carry(socket_of(files.pop(0)), connected=not listening)
-    requests = None if task.application is None else scheduler.carry(socket_of(files.pop(0)))
+        channel = scheduler.socket_channel(socket_of(files.pop(0)), connected=not listening)
+    requests = None if task.application is None else scheduler.socket_channel(socket_of(files.pop(0)))
     streams = [_stream(link, number, stream, files) for number, stream in enumerate(task.streams)]
     wasi = None
     if task.arguments is not None:
@@ -318,14 +318,14 @@ def _watch(fiber: Fiber, scheduler: SingleFiberScheduler, link: Link) -> None:
     if not isinstance(fiber.program, CoreProgram):
         watch, epochs = GuestWatch(), not fiber.program.engine.worker
         fiber.output_watch = scheduler.slices = (
-            Slices(fiber, watch) if epochs else Signals(fiber, watch, link.fileno())
+            SliceTimer(fiber, watch) if epochs else SignalInterrupter(fiber, watch, link.fileno())
         )
     elif fiber.program.gathers and fiber.limits.output is None:
         fiber.output_watch = GuestWatch()
 
 
-def _take_at_rest(fiber: Fiber, link: Link, file: int) -> None:
-    from wetware.wasm.isolation.rested import SnapshotWriter
+def _capture_when_idle(fiber: Fiber, link: Link, file: int) -> None:
+    from wetware.wasm.isolation.worker_snapshot import SnapshotWriter
 
     fiber.on_rest = SnapshotWriter(link, file)
 
@@ -337,8 +337,8 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
     used = {"memory": 0, "output": 0}
     try:
         fiber = _fiber(engines, scheduler, link, task, files)
-        link.rest = partial(_take_at_rest, fiber, link)
-        fiber.program.get_ready(fiber)  # after confinement, new code cannot become executable
+        link.rest = partial(_capture_when_idle, fiber, link)
+        fiber.program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
         confine(task, lambda: _watch(fiber, scheduler, link))
     except (LocalError, OSError) as error:
         reason: ExitReason = Trapped(str(error))
@@ -355,7 +355,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
 
 def receive_task(connection: socket.socket) -> tuple[Task, list[int]]:
     """Wait for the task and the files that come with it, and return both."""
-    received = messages.Messages(max_bytes=1 << 32)
+    received = messages.MessageParser(max_bytes=1 << 32)
     files: list[int] = []
     while True:
         content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVE_BYTES, _MAX_DESCRIPTORS)

@@ -115,7 +115,7 @@ class Workers:
         if self._running and self._sample_timer is None:
             self._sample_timer = self._loop.call_later(SAMPLE_INTERVAL_SECONDS, self._sample_usage)
 
-    def get_ready(self) -> None:
+    def prefork(self) -> None:
         """Fork spare workers before any guest needs one."""
         self._assign()
 
@@ -123,7 +123,7 @@ class Workers:
         try:
             if self._server is None:
                 self._server = _ForkServer(self._interpreted, self._received, self._server_lost)
-            self._server.ask(count, components=self._components)
+            self._server.request_workers(count, components=self._components)
         except OSError as error:
             self._fail(f"no process could be started for it: {error.strerror or error}")
         else:
@@ -170,7 +170,7 @@ class Workers:
             used = guest.cpu_ns
             over = self._memory.charge(guest.budgets, used - guest.charged) if guest.budgets else None
             guest.charged = used
-            over = over or self._memory.cover(guest)
+            over = over or self._memory.charge_growth(guest)
             if over is not None:
                 guest.end(over)
         if self._running:
@@ -223,7 +223,7 @@ class _ForkServer:
         self._socket.setblocking(False)
         self._loop.add_reader(self._socket, self._readable)
 
-    def ask(self, count: int, *, components: bool) -> None:
+    def request_workers(self, count: int, *, components: bool) -> None:
         """Request `count` workers, prepared for components if `components` is set. Raises `OSError`."""
         self._socket.send(bytes([components]) * count)
 

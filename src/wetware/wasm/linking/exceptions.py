@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.linking.shared_library import TAG, parameters_and_results
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, skipping
+from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -107,7 +107,7 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
 
 def _first_try(cursor: Cursor, finder: GrowthFinder) -> int | None:
     """Return the opcode of the first `try` or `try_table`, or None if there is neither."""
-    ordinary = skipping(frozenset())
+    ordinary = skip_pattern(frozenset())
     while cursor.pos < cursor.end:
         if (found := ordinary.match(cursor.data, cursor.pos, cursor.end)) is not None:
             cursor.pos = found.end()
@@ -131,10 +131,10 @@ class _Reader:
 
     def read(self) -> list[_Instruction]:
         """Return the function's instructions, with blocks in place of label numbers."""
-        cursor, ordinary, instructions = self._cursor, skipping(_CONTROL_OPCODES), []
+        cursor, ordinary, instructions = self._cursor, skip_pattern(_CONTROL_OPCODES), []
         while cursor.pos < cursor.end:
             if not self._open:
-                raise cursor.wrong("has an end instruction without a matching block")
+                raise cursor.malformed_error("has an end instruction without a matching block")
             start = cursor.pos
             if (found := ordinary.match(cursor.data, start, cursor.end)) is not None:
                 cursor.pos = found.end()
@@ -146,7 +146,7 @@ class _Reader:
                 self._finder.skip_instruction(cursor)
             instructions.append(_Instruction(_UNCHANGED, code=cursor.data[start : cursor.pos]))
         if self._open:
-            raise cursor.wrong("has a block without an end instruction")
+            raise cursor.malformed_error("has a block without an end instruction")
         return instructions
 
     def _control(self, opcode: int) -> _Instruction | None:
@@ -163,27 +163,27 @@ class _Reader:
         if opcode == _RETHROW:
             block = self._open[self._label()]
             if block.clause < 0:
-                raise self._cursor.wrong("has a rethrow instruction outside a handler")
+                raise self._cursor.malformed_error("has a rethrow instruction outside a handler")
             block.rethrown.add(block.clause)
             return _Instruction(opcode, [block])
         if opcode == _TRY_TABLE:
-            raise self._cursor.wrong("mixes legacy and standard exception handling")
+            raise self._cursor.malformed_error("mixes legacy and standard exception handling")
         return None
 
     def _label(self) -> int:
         """Read a label, and return the position of its block among the open ones."""
         position = len(self._open) - 1 - self._cursor.unsigned()
         if position < 0:
-            raise self._cursor.wrong("branches to a label that does not exist")
+            raise self._cursor.malformed_error("branches to a label that does not exist")
         return position
 
     def _begin(self, opcode: int) -> _Block:
         cursor, outer = self._cursor, self._open[-1]
         start, index = cursor.pos, cursor.signed(33)
         if index >= len(self._types):
-            raise cursor.wrong(f"uses type {index}, which does not exist")
+            raise cursor.malformed_error(f"uses type {index}, which does not exist")
         if opcode == _TRY and index >= 0 and parameters_and_results(self._types[index])[0]:
-            raise cursor.wrong("has a try block with parameters, which is not supported")
+            raise cursor.malformed_error("has a try block with parameters, which is not supported")
         depth = outer.handler_depth + (outer.clause >= 0)
         self._open.append(_Block(opcode, bytes(cursor.data[start : cursor.pos]), depth))
         return self._open[-1]
@@ -191,9 +191,9 @@ class _Reader:
     def _catch(self, tag: int | None) -> _Instruction:
         block = self._open[-1]
         if block.opcode != _TRY:
-            raise self._cursor.wrong("has a catch instruction outside a try block")
+            raise self._cursor.malformed_error("has a catch instruction outside a try block")
         if tag is not None and tag >= self._tags:
-            raise self._cursor.wrong(f"catches tag {tag}, which does not exist")
+            raise self._cursor.malformed_error(f"catches tag {tag}, which does not exist")
         block.clauses.append(tag)
         block.clause += 1
         return _Instruction(_CATCH, [block], block.clause)
@@ -201,7 +201,7 @@ class _Reader:
     def _delegate(self) -> _Block:
         block = self._open.pop()
         if block.opcode != _TRY or block.clauses:
-            raise self._cursor.wrong("has a delegate instruction outside a try block")
+            raise self._cursor.malformed_error("has a delegate instruction outside a try block")
         # The label may name any block. The exception goes to the nearest `try` body from there outwards.
         around = reversed(self._open[: self._label() + 1])
         block.delegate = next(

@@ -6,9 +6,9 @@ Invariants:
    libraries, in that order. An unresolved symbol raises `UnlinkableError`, which lists it. An unresolved weak
    symbol is null instead, and calling it traps.
 2. A rewritten library depends on neither its address nor the other libraries, so its native code is compiled
-   once for all programs. It receives its addresses as globals (`PLACES`).
-3. `PLACES` defines all exception tags. Tags are compared by identity, so a library with its own copy of a
-   named tag could not catch what another one throws.
+   once for all programs. It receives its addresses as globals (`ADDRESSES_MODULE`).
+3. `ADDRESSES_MODULE` defines all exception tags. Tags are compared by identity, so a library with its own
+   copy of a named tag could not catch what another one throws.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ from wetware.wasm.linking.shared_library import (
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-__all__ = ["INTERPRETER", "PLACES", "Interpreter", "Layout", "is_needed"]
+__all__ = ["ADDRESSES_MODULE", "INTERPRETER", "Interpreter", "Layout", "is_needed"]
 
-INTERPRETER, PLACES = "interpreter", "places"
+INTERPRETER, ADDRESSES_MODULE = "interpreter", "places"
 """The names of modules from which libraries import."""
 _ENVIRONMENT, _ADDRESSES = "env", "GOT.mem"
 _NULL: Final = "null pointer"
@@ -126,7 +126,7 @@ class Layout:
                 "look for another version of the package, or for one in pure Python"
             )
 
-    def needs(self, library: SharedLibrary) -> set[str]:
+    def dependencies(self, library: SharedLibrary) -> set[str]:
         """Return the names of the libraries whose functions or data a library uses."""
         return self._dependencies.get(library.name, set())
 
@@ -136,8 +136,10 @@ class Layout:
         self._import_own_tags(library)
         for index, each in enumerate(library.imports):
             if each.kind == GLOBAL and each.name in (MEMORY_BASE, TABLE_BASE):
-                found: tuple[str, str] | None = (PLACES, f"{library.name} {each.name}")
-                library.imports[index] = Imported(PLACES, f"{library.name} {each.name}", GLOBAL, _CONSTANT)
+                found: tuple[str, str] | None = (ADDRESSES_MODULE, f"{library.name} {each.name}")
+                library.imports[index] = Imported(
+                    ADDRESSES_MODULE, f"{library.name} {each.name}", GLOBAL, _CONSTANT
+                )
             elif each.kind == GLOBAL and each.module in (_ADDRESSES, FUNCTIONS):
                 found = self._pointer(library, each) or self._null_pointer(library, each)
                 if found is not None:
@@ -147,10 +149,12 @@ class Layout:
                 if found is not None:
                     library.imports[index] = Imported(*found, FUNCTION, each.description)
             elif each.kind == TAG:
-                found = PLACES, f"tag {each.name}"
+                found = ADDRESSES_MODULE, f"tag {each.name}"
                 kind = library.types[read_index(each.description[1:])]
                 if self.tags.setdefault(found[1], kind) != kind:
-                    raise library.unlinkable(f"its tag {each.name} has another type than in other libraries")
+                    raise library.unlinkable_error(
+                        f"its tag {each.name} has another type than in other libraries"
+                    )
                 library.imports[index] = Imported(*found, TAG, each.description)
             else:
                 found = INTERPRETER, each.name
@@ -174,7 +178,7 @@ class Layout:
         if wanted.name not in library.weak:
             return None
         self.places[_NULL] = 0
-        return PLACES, _NULL
+        return ADDRESSES_MODULE, _NULL
 
     def _absent_function(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
         """Return a trapping stub for an undefined function, if the function's symbol is weak."""
@@ -182,7 +186,7 @@ class Layout:
             return None
         key = f"{wanted.name} of {library.name}"
         self.absent[key] = library.types[read_index(wanted.description)]
-        return PLACES, key
+        return ADDRESSES_MODULE, key
 
     def _source(self, library: SharedLibrary, name: str) -> tuple[str, str] | None:
         """Resolve a function to its module and name."""
@@ -190,7 +194,7 @@ class Layout:
             key = f"{name} of {library.name}"
             self.indirect[key] = library, name
             self._table_slot(library.name, name)
-            return PLACES, key
+            return ADDRESSES_MODULE, key
         if name in self.interpreter.module.exports:
             return INTERPRETER, name
         for other in self.libraries:
@@ -215,7 +219,7 @@ class Layout:
         if own is None and name in known:
             key = f"{'&' * is_function}{name}"
             self.places[key] = known[name]
-            return PLACES, key
+            return ADDRESSES_MODULE, key
         kind = FUNCTION if is_function else GLOBAL
         source: str | None = None
         if own is not None and own[0] == kind:
@@ -236,4 +240,4 @@ class Layout:
         else:
             provider = next(each for each in self.libraries if each.name == source)
             self.places[key] = self.places[f"{source} {MEMORY_BASE}"] + provider.data_address(name)
-        return PLACES, key
+        return ADDRESSES_MODULE, key

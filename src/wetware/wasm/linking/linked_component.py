@@ -19,11 +19,11 @@ from blake3 import blake3
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
 from wetware.wasm.linking.adapters import adapt_functions, find_mismatches
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
-from wetware.wasm.linking.layout import INTERPRETER, PLACES, Interpreter, Layout, is_needed
-from wetware.wasm.linking.setup import opening_module, places_module
+from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_needed
+from wetware.wasm.linking.setup import addresses_module, initializer_module
 from wetware.wasm.linking.shared_library import SharedLibrary
 from wetware.wasm.linking.stack_checks import add_stack_checks
-from wetware.wasm.linking.starting import begin_without_clearing
+from wetware.wasm.linking.start_function import export_start_without_zeroing
 from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
 
 if TYPE_CHECKING:
@@ -112,7 +112,7 @@ def _prepare_libraries(
         if known is None or known["legacy_exceptions"]:
             convert_legacy_exceptions(library)
         adapt_functions(library, None if known is None else known["mismatches"])
-        begin_without_clearing(library)
+        export_start_without_zeroing(library)
         add_stack_checks(library)
     return libraries
 
@@ -137,7 +137,7 @@ def link(
     """
     data = view_of(component)
     layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, analyses or {}))
-    opening, behind, table = opening_module(layout)
+    opening, behind, table = initializer_module(layout)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:
         start = layout.places[f"{library.name} __memory_base"] - interpreter.memory
@@ -145,12 +145,12 @@ def link(
             memory[start + place : start + place + len(content)] = content
     appender = _ComponentAppender(data)
     instances = {INTERPRETER: appender.instance_of(main_module(data)[0])}
-    instances[PLACES] = appender.add(places_module(layout, table - interpreter.table), instances)
+    instances[ADDRESSES_MODULE] = appender.add(addresses_module(layout, table - interpreter.table), instances)
     waiting = list(layout.libraries)
     while waiting:
         ready = [each for each in waiting if {given.module for given in each.imports} <= instances.keys()]
         if not ready:
-            raise waiting[0].unlinkable("it has a circular dependency on another native module")
+            raise waiting[0].unlinkable_error("it has a circular dependency on another native module")
         for library in ready:
             given = {each.module: instances[each.module] for each in library.imports}
             instances[library.name] = appender.add(library.encoded(), given)

@@ -44,7 +44,7 @@ def read_pointers(library: SharedLibrary) -> dict[int, Pointer]:
 def _run(library: SharedLibrary, function: int, found: dict[int, Pointer], running: set[int]) -> None:
     imported = len(library.imported(FUNCTION))
     if not 0 <= function - imported < len(library.bodies) or function in running:
-        raise library.unlinkable("its relocation code has an unsupported form")
+        raise library.unlinkable_error("its relocation code has an unsupported form")
     running.add(function)
     body = library.bodies[function - imported]
     names = [f"{each.module}.{each.name}" for each in library.imported(GLOBAL)]
@@ -72,7 +72,7 @@ def _run(library: SharedLibrary, function: int, found: dict[int, Pointer], runni
         elif code in (_I32_ADD, _I32_SUB) and len(stack) > 1:
             second, first = stack.pop(), stack.pop()
             if second.base and (first.base or code == _I32_SUB):
-                raise library.unlinkable("its relocation code has an unsupported form")
+                raise library.unlinkable_error("its relocation code has an unsupported form")
             distance = second.distance if code == _I32_ADD else -second.distance
             stack.append(Pointer(first.base or second.base, first.distance + distance))
         elif code == _I32_STORE and len(stack) > 1:
@@ -81,5 +81,7 @@ def _run(library: SharedLibrary, function: int, found: dict[int, Pointer], runni
             place = stack.pop()
             found[place.distance + value] = to
         else:
-            raise library.unlinkable(f"its relocation code uses the unsupported instruction 0x{code:02x}")
+            raise library.unlinkable_error(
+                f"its relocation code uses the unsupported instruction 0x{code:02x}"
+            )
     running.discard(function)

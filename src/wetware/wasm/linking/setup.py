@@ -15,7 +15,7 @@ from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.linking.layout import INTERPRETER
 from wetware.wasm.linking.relocations import RELOCATE
 from wetware.wasm.linking.shared_library import FUNCTION, VALUE_TYPES, parameters_and_results
-from wetware.wasm.linking.starting import BEGIN
+from wetware.wasm.linking.start_function import START_EXPORT
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from wetware.wasm.linking.layout import Layout
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["opening_module", "places_module"]
+__all__ = ["addresses_module", "initializer_module"]
 
 _MODULE_INIT_PREFIXES: Final = ("PyInit_", "PyModExport_")
 """The name prefixes of the functions through which Python imports a native module."""
@@ -35,7 +35,7 @@ def _quoted(name: str) -> str:
     return '"' + "".join(f"\\{byte:02x}" for byte in name.encode()) + '"'
 
 
-def places_module(layout: Layout, more: int) -> bytes:
+def addresses_module(layout: Layout, more: int) -> bytes:
     """Return a module that grows the table by `more` slots, and exports library addresses as globals.
 
     The module also exports the functions that libraries import from themselves, and calls them through the
@@ -86,7 +86,7 @@ class _OpenerModuleBuilder:
         """Add a library. Return the name and table slot of each of its module initialization functions."""
         names = [each.name for each in self.layout.libraries]
         flag = f"(i32.const {self.flags + number})"
-        steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.needs(library))]
+        steps = [f"(call $ready{names.index(each)})" for each in sorted(self.layout.dependencies(library))]
         steps += [
             self._add_import(library.name, name, f"{name}{number}")
             for name in (RELOCATE, *_CONSTRUCTORS)
@@ -107,9 +107,9 @@ class _OpenerModuleBuilder:
     def text(self, libraries: int) -> str:
         """Return the module's text. `libraries` is the address of the list that `dlopen` reads."""
         begins = [
-            self._add_import(library.name, BEGIN, f"begin{number}")
+            self._add_import(library.name, START_EXPORT, f"begin{number}")
             for number, library in enumerate(self.layout.libraries)
-            if BEGIN in library.exports
+            if START_EXPORT in library.exports
         ]
         elements = [f"(elem (i32.const {self.first}) func {' '.join(self.opened)})"] if self.opened else []
         for number, ((module, name), place) in enumerate(self.layout.functions.items()):
@@ -125,7 +125,7 @@ class _OpenerModuleBuilder:
         return f"(module {' '.join([memory, _TABLE, *self.imports, *self.functions, start, *elements])})"
 
 
-def opening_module(layout: Layout) -> tuple[bytes, bytes, int]:
+def initializer_module(layout: Layout) -> tuple[bytes, bytes, int]:
     """Build the module that initializes libraries when they are opened.
 
     Returns the module, the data to place after the libraries' data, and the new table size.

@@ -107,7 +107,7 @@ class SharedLibrary:
         """
         library, data = cls(name), view_of(source)
         if bytes(data[:8]) != b"\0asm\1\0\0\0":
-            raise library.unlinkable("it is not a WebAssembly module")
+            raise library.unlinkable_error("it is not a WebAssembly module")
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < cursor.end:
             number, size = cursor.byte(), cursor.unsigned()
@@ -115,7 +115,7 @@ class SharedLibrary:
             if not interface or number in _INTERFACE:
                 library._section(number, content)
         if not library.memory[0] and library.data:
-            raise library.unlinkable("it is not a shared library: it has no dylink.0 section")
+            raise library.unlinkable_error("it is not a shared library: it has no dylink.0 section")
         if not interface:
             library._check_indices()
         return library
@@ -133,16 +133,16 @@ class SharedLibrary:
             ("function", functions, counts[FUNCTION]),
         ):
             if (index := max(indices, default=-1)) >= count:
-                raise self.unlinkable(f"it is corrupt: {what} {index} does not exist")
+                raise self.unlinkable_error(f"it is corrupt: {what} {index} does not exist")
         for name, (kind, index) in self.exports.items():
             if index >= counts.get(kind, 0):
-                raise self.unlinkable(f"it is corrupt: its export {name[:200]} does not exist")
+                raise self.unlinkable_error(f"it is corrupt: its export {name[:200]} does not exist")
         if len(self.functions) != len(self.bodies):
-            raise self.unlinkable("it is corrupt: its function and code sections differ in length")
+            raise self.unlinkable_error("it is corrupt: its function and code sections differ in length")
         if any(not VALUE_TYPES.keys() >= set(b"".join(parameters_and_results(each))) for each in self.types):
-            raise self.unlinkable("it has a function type with an unsupported value type")
+            raise self.unlinkable_error("it has a function type with an unsupported value type")
 
-    def unlinkable(self, why: str) -> UnlinkableError:
+    def unlinkable_error(self, why: str) -> UnlinkableError:
         """Return the error for an unsupported feature."""
         return UnlinkableError(f"the native module {self.name} cannot be linked: {why}")
 
@@ -167,10 +167,10 @@ class SharedLibrary:
                 _DATA: self._segment,
             }
             if number not in readers:
-                raise self.unlinkable(f"it has an unsupported section with id {number}")
+                raise self.unlinkable_error(f"it has an unsupported section with id {number}")
             for _ in range(content.unsigned()):
                 readers[number](content)
-            content.done()
+            content.expect_end()
 
     def _dylink(self, cursor: Cursor) -> None:
         while cursor.pos < cursor.end:
@@ -179,7 +179,7 @@ class SharedLibrary:
             if number == _DYLINK_SIZES:
                 memory, memory_align, table, table_align = (part.unsigned() for _ in range(4))
                 if max(memory, table) > _MAX_BYTES or max(memory_align, table_align) > 16:
-                    raise self.unlinkable(
+                    raise self.unlinkable_error(
                         f"its size ({memory} bytes, {table} table slots) or alignment is too large"
                     )
                 self.memory, self.table = (memory, 1 << memory_align), (table, 1 << table_align)
@@ -192,7 +192,7 @@ class SharedLibrary:
     def _type(self, cursor: Cursor) -> None:
         start = cursor.pos
         if cursor.byte() != 0x60:
-            raise self.unlinkable("it has a non-function type")
+            raise self.unlinkable_error("it has a non-function type")
         for _ in range(2):
             cursor.skip(cursor.unsigned())
         self.types.append(bytes(cursor.data[start : cursor.pos]))
@@ -209,11 +209,11 @@ class SharedLibrary:
             cursor.skip(int(kind == TABLE))
             flags = cursor.byte()
             if flags > 1:
-                raise self.unlinkable("it imports a shared or 64-bit memory or table")
+                raise self.unlinkable_error("it imports a shared or 64-bit memory or table")
             for _ in range(1 + flags):
                 cursor.unsigned()
         else:
-            raise self.unlinkable(f"it imports {name}, which is of an unknown kind")
+            raise self.unlinkable_error(f"it imports {name}, which is of an unknown kind")
         self.imports.append(Imported(module, name, kind, bytes(cursor.data[start : cursor.pos])))
 
     def _global(self, cursor: Cursor) -> None:
@@ -231,19 +231,19 @@ class SharedLibrary:
         given = [each.name for each in self.imports if each.kind == GLOBAL]
         found = 0
         if code != _GLOBAL_GET or index >= len(given) or given[index] != base:
-            raise self.unlinkable("it has a segment whose offset is not constant")
+            raise self.unlinkable_error("it has a segment whose offset is not constant")
         if (following := cursor.byte()) == _I32_CONST:
             found = cursor.signed(32)
             if cursor.byte() != _I32_ADD:
-                raise self.unlinkable("it has a segment whose offset is not constant")
+                raise self.unlinkable_error("it has a segment whose offset is not constant")
             following = cursor.byte()
         if following != _END or found < 0:
-            raise self.unlinkable("it has a segment whose offset is not constant")
+            raise self.unlinkable_error("it has a segment whose offset is not constant")
         return found
 
     def _element(self, cursor: Cursor) -> None:
         if cursor.unsigned() or self.elements or self._read_offset(cursor, "__table_base"):
-            raise self.unlinkable("it has an unsupported element segment")
+            raise self.unlinkable_error("it has an unsupported element segment")
         self.elements = [cursor.unsigned() for _ in range(cursor.unsigned())]
 
     def _body(self, cursor: Cursor) -> None:
@@ -252,11 +252,11 @@ class SharedLibrary:
 
     def _segment(self, cursor: Cursor) -> None:
         if cursor.unsigned():
-            raise self.unlinkable("it has an unsupported kind of data segment, such as a passive one")
+            raise self.unlinkable_error("it has an unsupported kind of data segment, such as a passive one")
         place, size = self._read_offset(cursor, "__memory_base"), cursor.unsigned()
         content = cursor.data[cursor.skip(size) : cursor.pos]
         if place + size > self.memory[0]:
-            raise self.unlinkable("its data exceeds its declared memory size")
+            raise self.unlinkable_error("its data exceeds its declared memory size")
         self.data.append((place, content))
 
     # --- queries
@@ -283,10 +283,10 @@ class SharedLibrary:
         """Return the offset of exported data within the library's memory."""
         own = self.exports[name][1] - len(self.imported(GLOBAL))
         if not 0 <= own < len(self.globals):
-            raise self.unlinkable(f"its export {name} does not have a constant address")
+            raise self.unlinkable_error(f"its export {name} does not have a constant address")
         cursor = Cursor(self.globals[own], 2, len(self.globals[own]), "a global")
         if cursor.byte() != _I32_CONST:
-            raise self.unlinkable(f"its export {name} does not have a constant address")
+            raise self.unlinkable_error(f"its export {name} does not have a constant address")
         return cursor.signed(32) & 0xFFFF_FFFF
 
     def type_index(self, of: bytes) -> int:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32, Imported
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, skipping
+from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
 from wetware.wasm.loading.merging import STACK
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ class _Rewriter:
         reads_old = any(bytes((_GLOBAL_GET, self._old & 0x7F | more)) in body for more in (0, 0x80))
         if not reads_old and _GLOBAL_SET not in body:
             return original
-        ordinary = skipping(frozenset((_GLOBAL_GET, _GLOBAL_SET) if reads_old else (_GLOBAL_SET,)))
+        ordinary = skip_pattern(frozenset((_GLOBAL_GET, _GLOBAL_SET) if reads_old else (_GLOBAL_SET,)))
         cursor = Cursor(body, 0, len(body), f"a function of {name}")
         for _ in range(cursor.unsigned()):  # groups of local variables: a count and a type
             cursor.unsigned()

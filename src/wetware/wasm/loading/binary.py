@@ -104,7 +104,7 @@ class Cursor:
         self.end = end
         self.what = what
 
-    def short(self) -> LocalError:
+    def truncated_error(self) -> LocalError:
         """Return the error for a module or section that ends too early."""
         if self.what:
             return MalformedModuleError(f"{self.what} ends inside an entry; build the program again")
@@ -112,7 +112,7 @@ class Cursor:
             f"the module ends too early, after {self.end} bytes; copy or fetch it again"
         )
 
-    def wrong(self, problem: str) -> MalformedModuleError:
+    def malformed_error(self, problem: str) -> MalformedModuleError:
         """Return the error for a format violation at this position."""
         return MalformedModuleError(f"{self.what or 'the module'} {problem}; build the program again")
 
@@ -120,7 +120,7 @@ class Cursor:
         """Read one byte."""
         pos = self.pos
         if pos >= self.end:
-            raise self.short()
+            raise self.truncated_error()
         self.pos = pos + 1
         return self.data[pos]
 
@@ -128,7 +128,7 @@ class Cursor:
         """Skip `size` bytes, and return their start offset."""
         start = self.pos
         if size > self.end - start:
-            raise self.short()
+            raise self.truncated_error()
         self.pos = start + size
         return start
 
@@ -147,7 +147,7 @@ class Cursor:
                     break
                 return value
             shift += 7
-        raise self.wrong(f"has a number of more than {bits} bits")
+        raise self.malformed_error(f"has a number of more than {bits} bits")
 
     def signed(self, bits: int = 33) -> int:
         """Read a signed LEB128 integer of at most `bits` bits."""
@@ -162,20 +162,20 @@ class Cursor:
                 if -(1 << (bits - 1)) <= value < 1 << (bits - 1):
                     return value
                 break
-        raise self.wrong(f"has a number of more than {bits} bits")
+        raise self.malformed_error(f"has a number of more than {bits} bits")
 
     def name(self, longest: int) -> str:
         """Read a UTF-8 name of at most `longest` bytes."""
         size = self.unsigned()
         if size > longest:
-            raise self.wrong(f"has a name of {size} bytes, but the limit is {longest}")
+            raise self.malformed_error(f"has a name of {size} bytes, but the limit is {longest}")
         start = self.skip(size)
         try:
             return bytes(self.data[start : self.pos]).decode()
         except UnicodeDecodeError:
-            raise self.wrong("has a name that is not UTF-8") from None
+            raise self.malformed_error("has a name that is not UTF-8") from None
 
-    def done(self) -> None:
+    def expect_end(self) -> None:
         """Check that the range was read to its end."""
         if self.pos != self.end:
-            raise self.wrong(f"has {self.end - self.pos} bytes too many")
+            raise self.malformed_error(f"has {self.end - self.pos} bytes too many")

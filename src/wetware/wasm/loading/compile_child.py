@@ -29,13 +29,13 @@ if TYPE_CHECKING:
 
 __all__ = [
     "COMPILED",
+    "LOW_PRIORITY_ARGUMENT",
     "MAX_MESSAGE_BYTES",
     "NO_COMPILER",
     "OUT_OF_MEMORY",
     "REFUSED",
     "REPLY",
     "REQUEST",
-    "YIELD",
     "main",
 ]
 
@@ -44,7 +44,7 @@ REPLY = struct.Struct("<BI")
 MAX_MESSAGE_BYTES = 64 * 1024
 """The maximum size of a reply's message."""
 
-YIELD = "yield"
+LOW_PRIORITY_ARGUMENT = "yield"
 """The argument that selects the lowest scheduling priority."""
 
 COMPILED = 0
@@ -60,7 +60,7 @@ def main() -> None:
     """Handle requests until the parent is gone."""
     replies = os.dup(1)
     os.dup2(2, 1)  # a compiler's own output must not be read as a reply
-    if YIELD in sys.argv:
+    if LOW_PRIORITY_ARGUMENT in sys.argv:
         with contextlib.suppress(OSError, AttributeError):
             os.nice(10)
     requests: SimpleQueue[_Request] = SimpleQueue()

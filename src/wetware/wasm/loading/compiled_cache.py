@@ -38,10 +38,10 @@ from blake3 import blake3
 
 from wetware.base.private_directory import (
     cache_root,
+    directory_secret,
     in_private_volume,
-    overlap,
+    paths_overlap,
     private_directory,
-    secret_in,
     secret_path,
 )
 from wetware.errors import LocalError
@@ -97,7 +97,7 @@ class CompiledCache:
         """
         self.directory = private_directory(directory or cache_root() / "compiled")
         self.max_bytes = max_bytes
-        self._secret = secret_in(self.directory)
+        self._secret = directory_secret(self.directory)
         self._bytes_at_last_listing: int | None = None  # the total size at the last listing
         self._bytes_since_listing = 0  # bytes written since then
 
@@ -168,7 +168,7 @@ class CompiledCache:
                 from wetware.base.secret_files import write_private
 
                 write_private(secret_path(self.directory), self._secret, replace=False)
-            self._secret = secret_in(self.directory)
+            self._secret = directory_secret(self.directory)
         return self._secret != before
 
     def scratch(self) -> Path:
@@ -203,7 +203,7 @@ class CompiledCache:
 
     def overlaps(self, path: Path | str) -> bool:
         """Return whether granting this directory would give a program access to any part of the cache."""
-        return overlap(Path(path), self.directory)
+        return paths_overlap(Path(path), self.directory)
 
     @property
     def total_bytes(self) -> int:

@@ -26,14 +26,14 @@ from wetware.base.uninterrupted import uninterrupted
 from wetware.wasm import capi
 from wetware.wasm.engine import Component, Engine, InvalidModuleError, Module, configuration
 from wetware.wasm.loading.compiled_cache import CompiledCache, entry_key
-from wetware.wasm.loading.gathering import OUTPUT_BUFFERING_VERSION
-from wetware.wasm.loading.preparation import PREPARATION, UNROLLING_VERSION, prepare
+from wetware.wasm.loading.output_buffering import OUTPUT_BUFFERING_VERSION
+from wetware.wasm.loading.preparation import REWRITE_VERSION, UNROLLING_VERSION, prepare
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from wetware.wasm.loading.cid import Cid
-    from wetware.wasm.loading.compiling import Allowance, CompileProcesses
+    from wetware.wasm.loading.compiling import CompileLimits, CompileProcesses
     from wetware.wasm.loading.module import ModuleInfo
 
 __all__ = ["Compiler", "open_cache"]
@@ -72,9 +72,9 @@ class Compiler:
     Args:
         engine: The engine.
         cache: The cache for compiled programs; None for no cache.
-        seconds: The timeout for programs from guests and peers; by default that of `FOREIGN`.
-        memory_bytes: The memory limit for compiling such programs; by default that of `FOREIGN`.
-        own_seconds: The timeout for all other programs; by default that of `OWN`.
+        seconds: The timeout for programs from guests and peers; by default that of `UNTRUSTED_LIMITS`.
+        memory_bytes: The memory limit for compiling such programs; by default that of `UNTRUSTED_LIMITS`.
+        own_seconds: The timeout for all other programs; by default that of `TRUSTED_LIMITS`.
         unhurried: Whether this is background work that no program waits for.
     """
 
@@ -95,7 +95,7 @@ class Compiler:
         self._foreign_limits = seconds, memory_bytes
         self._processes: CompileProcesses | None = None
 
-    def of(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
+    def for_interpreters(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
         """Return a compiler for Python interpreters.
 
         The timeout for ordinary programs does not apply to it.
@@ -119,14 +119,14 @@ class Compiler:
             CompileLimitError: Compilation exceeded the child process's limits.
         """
 
-        def here() -> Module:
+        def compile_in_process() -> Module:
             return self._engine.compile(prepare(source, info))
 
         code = info.section(10)
         size = 0 if code is None else code.end - code.start
         tiny = size <= MAX_INLINE_CODE_BYTES and len(source) - size <= MAX_INLINE_MODULE_BYTES
         return await self._load_or_compile(
-            cid, source, self._engine.load, here if tiny else None, core=True, code_bytes=size
+            cid, source, self._engine.load, compile_in_process if tiny else None, core=True, code_bytes=size
         )
 
     async def cached_component(self, cid: Cid) -> Component | None:
@@ -218,7 +218,7 @@ class Compiler:
         return entry_key(
             cid.digest,
             engine=f"wasmtime {capi.VERSION}",
-            configuration=f"{configured} {PREPARATION}",
+            configuration=f"{configured} {REWRITE_VERSION}",
             target=self._engine.target,
         )
 
@@ -243,7 +243,7 @@ class Compiler:
             if kept is not None:
                 return kept
         if here is not None:
-            return await _in_thread(self._compile_here, key, here)
+            return await _in_thread(self._compile_in_process, key, here)
         from wetware.wasm.loading.compiling import BACKGROUND_LIMITS
 
         allowance = BACKGROUND_LIMITS if unhurried or self._unhurried else None
@@ -251,7 +251,7 @@ class Compiler:
             key, source, load, allowance, worker=worker, code_bytes=code_bytes
         )
 
-    def _compile_here(self, key: str, here: Callable[[], _Code]) -> _Code:
+    def _compile_in_process(self, key: str, here: Callable[[], _Code]) -> _Code:
         code = here()
         if self.cache is not None and not isinstance(code, IO):
             self.cache.store(key, code.serialize())
@@ -262,26 +262,30 @@ class Compiler:
         key: str,
         source: bytes,
         load: Callable[[Path], _Code],
-        allowance: Allowance | None,
+        allowance: CompileLimits | None,
         *,
         worker: bool,
         code_bytes: int,
     ) -> _Code:
         from wetware.base.scratch import scratch_path
         from wetware.wasm.loading import compiling
-        from wetware.wasm.loading.compiling import CompileProcesses, foreign, own
+        from wetware.wasm.loading.compiling import CompileProcesses, trusted_limits, untrusted_limits
 
         if self._processes is None:
             self._processes = CompileProcesses()
         # Not in the cache directory, so that a full or read-only cache only slows the next start.
         with scratch_path() as scratch:
             if allowance is None:
-                allowance = foreign(*self._foreign_limits) if from_elsewhere.get() else own(self._own_seconds)
+                allowance = (
+                    untrusted_limits(*self._foreign_limits)
+                    if from_elsewhere.get()
+                    else trusted_limits(self._own_seconds)
+                )
             if worker:
-                native, interpreted = compiling.WORKER, compiling.INTERPRETING_WORKER
+                native, interpreted = compiling.WORKER_COMPILER, compiling.INTERPRETING_WORKER_COMPILER
             else:
-                native = compiling.FOR_COMMAND if self._engine.command else compiling.COMPILER
-                interpreted = compiling.INTERPRETER
+                native = compiling.COMMAND_COMPILER if self._engine.command else compiling.COMPILER
+                interpreted = compiling.INTERPRETER_COMPILER
             compiler = interpreted if self._engine.interpreted else native
             await self._processes.compile(
                 source, scratch, allowance, compiler=compiler, code_bytes=code_bytes

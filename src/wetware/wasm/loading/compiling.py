@@ -10,9 +10,9 @@ Invariants:
 4. After a module of ordinary size, a child waits `IDLE_SECONDS` for another, because starting one takes
    longer than most compilations.
 5. Programs of the node's user compile at normal priority, and those from guests and peers at idle priority
-   (`Allowance.yields`).
-6. Each allowance runs at most `Allowance.at_once` compilations. Others queue, and their deadline starts with
-   their turn. So guests' programs delay only other guests.
+   (`CompileLimits.yields`).
+6. Each allowance runs at most `CompileLimits.at_once` compilations. Others queue, and their deadline starts
+   with their turn. So guests' programs delay only other guests.
 """
 
 from __future__ import annotations
@@ -34,31 +34,31 @@ from wetware.wasm.engine import InvalidModuleError, compiler_message
 from wetware.wasm.installation import check_installation
 from wetware.wasm.loading.compile_child import (
     COMPILED,
+    LOW_PRIORITY_ARGUMENT,
     MAX_MESSAGE_BYTES,
     OUT_OF_MEMORY,
     REFUSED,
     REPLY,
     REQUEST,
-    YIELD,
 )
 
 __all__ = [
     "BACKGROUND_LIMITS",
     "COMPILER",
-    "FOREIGN",
-    "OWN",
-    "Allowance",
+    "TRUSTED_LIMITS",
+    "UNTRUSTED_LIMITS",
     "CompileLimitError",
+    "CompileLimits",
     "CompileProcesses",
-    "foreign",
-    "own",
+    "trusted_limits",
+    "untrusted_limits",
 ]
 
 COMPILER = "wetware.wasm.engine:compile_for_cache"
-FOR_COMMAND = "wetware.wasm.engine:compile_for_command"
-INTERPRETER = "wetware.wasm.engine:compile_for_interpreter"
-WORKER = "wetware.wasm.engine:compile_for_worker"
-INTERPRETING_WORKER = "wetware.wasm.engine:compile_for_interpreting_worker"
+COMMAND_COMPILER = "wetware.wasm.engine:compile_for_command"
+INTERPRETER_COMPILER = "wetware.wasm.engine:compile_for_interpreter"
+WORKER_COMPILER = "wetware.wasm.engine:compile_for_worker"
+INTERPRETING_WORKER_COMPILER = "wetware.wasm.engine:compile_for_interpreting_worker"
 
 IDLE_SECONDS: Final = 10.0
 """How long a child waits for another module."""
@@ -74,7 +74,7 @@ _BLOCK_BYTES: Final = 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Allowance:
+class CompileLimits:
     """The limits of one compilation.
 
     Attributes:
@@ -92,34 +92,34 @@ class Allowance:
     yields: bool = False
 
 
-OWN: Final = Allowance(cpu_seconds=600)
+TRUSTED_LIMITS: Final = CompileLimits(cpu_seconds=600)
 """The default limits for programs that the node's own user runs.
 
 They allow more than six times the CPU time and twice the memory that the largest known program needs (99 MB:
 92 s, 2.2 GB). The wall-clock timeout is very long, because compilation is slow on a busy machine.
 """
-BACKGROUND_LIMITS: Final = replace(OWN, at_once=1, yields=True)
+BACKGROUND_LIMITS: Final = replace(TRUSTED_LIMITS, at_once=1, yields=True)
 """The limits for background recompilation of programs that already run."""
-FOREIGN: Final = Allowance(
+UNTRUSTED_LIMITS: Final = CompileLimits(
     seconds=60.0, memory_bytes=2 * 1024 * 1024 * 1024, cpu_seconds=120, at_once=1, yields=True
 )
 """The default limits for programs that guests and peers send."""
 
 
-def own(seconds: float | None = None) -> Allowance:
-    """Return the limits for compiling the node's own programs (`OWN`).
+def trusted_limits(seconds: float | None = None) -> CompileLimits:
+    """Return the limits for compiling the node's own programs (`TRUSTED_LIMITS`).
 
     If `seconds` is given, that wall-clock timeout replaces the CPU time limit.
     """
-    return OWN if seconds is None else replace(OWN, seconds=seconds, cpu_seconds=0)
+    return TRUSTED_LIMITS if seconds is None else replace(TRUSTED_LIMITS, seconds=seconds, cpu_seconds=0)
 
 
-def foreign(seconds: float | None = None, memory_bytes: int | None = None) -> Allowance:
-    """Return the limits for compiling programs from guests and peers (`FOREIGN`).
+def untrusted_limits(seconds: float | None = None, memory_bytes: int | None = None) -> CompileLimits:
+    """Return the limits for compiling programs from guests and peers (`UNTRUSTED_LIMITS`).
 
     The arguments override the timeout and the memory limit. The CPU limit is derived from the timeout.
     """
-    allowance = FOREIGN
+    allowance = UNTRUSTED_LIMITS
     if seconds is not None:
         allowance = replace(allowance, seconds=seconds, cpu_seconds=math.ceil(2 * seconds))
     return allowance if memory_bytes is None else replace(allowance, memory_bytes=memory_bytes)
@@ -136,7 +136,7 @@ class CompileProcesses:
     """
 
     def __init__(self) -> None:
-        self._semaphores: dict[Allowance, asyncio.Semaphore] = {}
+        self._semaphores: dict[CompileLimits, asyncio.Semaphore] = {}
         self._idle: _Child | None = None
         self._idle_timer: asyncio.TimerHandle | None = None
         self._killed_children: list[_Child] = []
@@ -150,13 +150,13 @@ class CompileProcesses:
         if not measured:
             return None
         child = max(measured, key=measured.__getitem__)
-        return min(child.processor_seconds / measured[child], _MAX_PROGRESS)
+        return min(child.cpu_seconds / measured[child], _MAX_PROGRESS)
 
     async def compile(
         self,
         bytecode: bytes,
         output: Path,
-        allowance: Allowance = OWN,
+        allowance: CompileLimits = TRUSTED_LIMITS,
         *,
         compiler: str = COMPILER,
         code_bytes: int = 0,
@@ -201,7 +201,7 @@ class CompileProcesses:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
         if child is not None:
-            if child.lives and child.yields == yields:
+            if child.is_alive and child.yields == yields:
                 return child
             await uninterrupted(child.end())
         # Cancelling halfway through the start would leak a process.
@@ -241,7 +241,7 @@ class _Child:
 
     Attributes:
         usable: Whether the child is waiting for another request.
-        yields: See `Allowance.yields`. A process's priority cannot be raised again once it is lowered.
+        yields: See `CompileLimits.yields`. A process's priority cannot be raised again once it is lowered.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, errors: IO[bytes], *, yields: bool) -> None:
@@ -260,7 +260,13 @@ class _Child:
                 # Send stderr to a file: an unread pipe would fill up and block the child.
                 errors = cleanup.enter_context(scratch_file())
                 process = await asyncio.create_subprocess_exec(
-                    *(sys.executable, "-P", "-m", "wetware.wasm.loading.compile_child", *([YIELD] * yields)),
+                    *(
+                        sys.executable,
+                        "-P",
+                        "-m",
+                        "wetware.wasm.loading.compile_child",
+                        *([LOW_PRIORITY_ARGUMENT] * yields),
+                    ),
                     stdin=asyncio.subprocess.PIPE,
                     stdout=asyncio.subprocess.PIPE,
                     stderr=errors,
@@ -273,24 +279,24 @@ class _Child:
         return cls(process, errors, yields=yields)
 
     @property
-    def lives(self) -> bool:
+    def is_alive(self) -> bool:
         return self._process.returncode is None
 
     @property
-    def processor_seconds(self) -> float:
+    def cpu_seconds(self) -> float:
         """Return the CPU time spent on the current module so far, or 0 if it is unavailable."""
-        return self._processor_seconds() - self._used_before
+        return self._cpu_seconds() - self._used_before
 
-    def _processor_seconds(self) -> float:
+    def _cpu_seconds(self) -> float:
         try:
             fields = Path(f"/proc/{self._process.pid}/stat").read_text().rpartition(")")[2].split()
         except OSError:  # the child has ended, or this system has no such file
             return self._used_before
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    async def compile(self, bytecode: bytes, output: Path, allowance: Allowance, compiler: str) -> None:
+    async def compile(self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str) -> None:
         self.usable = False
-        self._used_before = self._processor_seconds()
+        self._used_before = self._cpu_seconds()
         try:
             async with asyncio.timeout(allowance.seconds):
                 replied, code, message = await self._request(bytecode, output, allowance, compiler)
@@ -309,7 +315,7 @@ class _Child:
             raise InvalidModuleError(f"the program cannot be compiled: {compiler_message(message)}")
 
     async def _request(
-        self, bytecode: bytes, output: Path, allowance: Allowance, compiler: str
+        self, bytecode: bytes, output: Path, allowance: CompileLimits, compiler: str
     ) -> tuple[bool, int, str]:
         """Send a compile request to the child.
 
@@ -349,7 +355,7 @@ class _Child:
             self._errors.close()
 
 
-def _failure(code: int, message: str, allowance: Allowance) -> WetwareError:
+def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
     """Return the error for a child that failed its request, or died before replying."""
     if code == -getattr(signal, "SIGXCPU", 0) and allowance.cpu_seconds:
         return CompileLimitError(

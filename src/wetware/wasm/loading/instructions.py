@@ -34,7 +34,7 @@ __all__ = [
     "GrowthFinder",
     "UnknownInstructionError",
     "skip_expression",
-    "skipping",
+    "skip_pattern",
 ]
 
 
@@ -148,7 +148,7 @@ def _patterns() -> _Patterns:
 
 
 @cache
-def skipping(besides: frozenset[int]) -> re.Pattern[bytes]:
+def skip_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
     """Return a regular expression that matches a sequence of ordinary instructions.
 
     The match ends at the one-byte opcodes in `besides`, at blocks with a type index, at exception
@@ -299,12 +299,12 @@ def skip_expression(cursor: Cursor) -> None:
         cursor.pos -= 1
         match = _patterns().single.match(cursor.data, cursor.pos, cursor.end)
         if match is None:
-            raise cursor.wrong("has an initializer expression that is not constant")
+            raise cursor.malformed_error("has an initializer expression that is not constant")
         cursor.pos = match.end()
 
 
 def _skip_operands(operands: re.Pattern[bytes], cursor: Cursor) -> None:
     passed = operands.match(cursor.data, cursor.pos, cursor.end)
     if passed is None:
-        raise cursor.short()
+        raise cursor.truncated_error()
     cursor.pos = passed.end()

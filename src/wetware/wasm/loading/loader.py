@@ -23,7 +23,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from wetware.base.text import NotTextError, decoded, without_mark
+from wetware.base.text import NotTextError, decode_text, strip_bom
 from wetware.errors import LimitError, LocalError
 from wetware.wasm.engine import Engine, InvalidModuleError, Module, wat_to_wasm
 from wetware.wasm.linkage import Linkage
@@ -40,9 +40,9 @@ from wetware.wasm.loading.module import (
 )
 from wetware.wasm.loading.preparation import defers_start
 from wetware.wasm.loading.refused_tables import report_refused_table_growth
-from wetware.wasm.loading.runnable import GIVEN, check_runnable, what_it_needs
+from wetware.wasm.loading.runnable import PROVIDED_IMPORTS, check_runnable, module_requirements
 from wetware.wasm.memory_budget import memory_budget
-from wetware.wasm.memory_maps import maps_for
+from wetware.wasm.memory_maps import memory_map_count
 from wetware.wasm.program import CoreProgram, Needs, Program
 from wetware.wasm.python.bundle import MAIN, BundleError, bundle, is_bundle, unbundle
 
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from wetware.wasm.isolation.code import WorkerCode, WorkerCodes
     from wetware.wasm.python.interpreters import Interpreters
     from wetware.wasm.python.module_code import ModuleCode, ModuleCompiler
-    from wetware.wasm.python.preloading import Preloading, RunAlone
+    from wetware.wasm.python.preloading import IsolatedRunner, Preloading
     from wetware.wasm.python.runner import Runner
 
 __all__ = ["Loader", "NotFoundError", "NotRunnableError", "program_bytes"]
@@ -129,7 +129,7 @@ class Loader:
 
         Raises `LimitError`.
         """
-        self.run_alone: RunAlone | None = None
+        self.run_alone: IsolatedRunner | None = None
         """Runs the process that preloads modules. If None, each process imports its own modules."""
         self._preloading: Preloading | None = None
 
@@ -264,7 +264,7 @@ class Loader:
             info = await asyncio.to_thread(read_module, source)
         except LocalError as error:
             raise NotRunnableError([error]) from None
-        problems: list[Exception] = list(check_runnable(info, GIVEN))
+        problems: list[Exception] = list(check_runnable(info, PROVIDED_IMPORTS))
         if problems:
             raise NotRunnableError(problems)
         return self._program(cid, info, await self.compiler.compile(cid, source, info))
@@ -272,7 +272,7 @@ class Loader:
     async def _component(self, cid: Cid, source: bytes) -> Program:
         from wetware.wasm.component.linkage import check_component
         from wetware.wasm.component.program import ComponentProgram
-        from wetware.wasm.component.quick_calls import quicken
+        from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
         from wetware.wasm.component.reader import read_component
 
         try:
@@ -282,7 +282,7 @@ class Loader:
         problems: list[Exception] = list(check_component(info))
         if problems:
             raise NotRunnableError(problems)
-        ready = await asyncio.to_thread(lambda: report_refused_table_growth(quicken(source)))
+        ready = await asyncio.to_thread(lambda: report_refused_table_growth(rewrite_with_fast_calls(source)))
         if ready is not source:
             info = await asyncio.to_thread(read_component, ready)
         component = await self.compiler.compile_component(cid, ready)
@@ -307,7 +307,7 @@ class Loader:
         """Return whether a program was loaded by this node."""
         return self._engine.includes(program.engine)
 
-    async def load_in(self, runner: Runner, source: bytes) -> Program:
+    async def load_for_runner(self, runner: Runner, source: bytes) -> Program:
         """Load a Python program to run on `runner`, an interpreter that came with a snapshot.
 
         Raises `NotRunnableError`.
@@ -315,8 +315,8 @@ class Loader:
         return await self._python(Cid.of(source), source, runner)
 
     async def _python(self, cid: Cid, source: bytes, runner: Runner | None = None) -> Program:
+        from wetware.wasm.python.linked_interpreter import libraries_in
         from wetware.wasm.python.module_code import COMPILE, ModuleCode, code_key
-        from wetware.wasm.python.own_interpreter import libraries_in
         from wetware.wasm.python.preloading import IMPORTS, Preloading, names_in
         from wetware.wasm.python.program import PythonProgram
 
@@ -367,7 +367,7 @@ class Loader:
                 program.drop()
 
     def _program(self, cid: Cid, info: ModuleInfo, module: Module) -> Program:
-        needs = what_it_needs(info)
+        needs = module_requirements(info)
         memories, tables = info.memories, info.tables
 
         program = CoreProgram(
@@ -384,7 +384,7 @@ class Loader:
             ),
             partial(memory_budget, memories, tables),
         )
-        program.maps = maps_for(len(memories))
+        program.maps = memory_map_count(len(memories))
         return program
 
     @property
@@ -437,10 +437,10 @@ async def program_bytes(source: Source) -> bytes:
         path = os.fspath(source)
         python = stat.S_ISDIR(_stat(path).st_mode) or path.endswith(".py")
         source = await asyncio.to_thread(_bundle if python else _read, path)
-    source = without_mark(source)
+    source = strip_bom(source)
     if kind_of(source) is ModuleKind.TEXT:
         try:
-            decoded(source, "it")  # raises, naming the line that is not UTF-8
+            decode_text(source, "it")  # raises, naming the line that is not UTF-8
             return await asyncio.to_thread(wat_to_wasm, source)
         except (InvalidModuleError, NotTextError) as error:
             raise NotRunnableError([error]) from None

@@ -21,7 +21,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, name_bytes, signed_leb
-from wetware.wasm.loading.instructions import GrowthFinder, skip_expression, skipping
+from wetware.wasm.loading.instructions import GrowthFinder, skip_expression, skip_pattern
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -132,7 +132,7 @@ class Part:
             elif number in readers:
                 for _ in range(content.unsigned()):
                     readers[number](content)
-                content.done()
+                content.expect_end()
             else:
                 raise UnmergeableError(f"a module has an unsupported section with id {number}")
 
@@ -393,7 +393,7 @@ class _ModuleMerger:
     # --- code
     def _find_changed(self, number: int, part: Part) -> None:
         """Record the globals that a part's code modifies."""
-        run, other = skipping(frozenset((_GLOBAL_SET,))), GrowthFinder()
+        run, other = skip_pattern(frozenset((_GLOBAL_SET,))), GrowthFinder()
         for start, end in part.bodies:
             cursor = _after_locals(part.data, start, end)
             while cursor.pos < end:
@@ -408,7 +408,7 @@ class _ModuleMerger:
 
     def _bodies(self, number: int, part: Part) -> Iterator[bytes]:
         """Yield a part's functions, rewritten with the merged module's indices."""
-        data, run, other = part.data, skipping(_RENUMBERED_OPCODES), GrowthFinder()
+        data, run, other = part.data, skip_pattern(_RENUMBERED_OPCODES), GrowthFinder()
 
         @cache
         def function(index: int) -> bytes:

@@ -27,6 +27,7 @@ from wetware.wasm.loading.binary import (
     TruncatedModuleError,
     view_of,
 )
+from wetware.wasm.loading.file_types import SNIFF_BYTES, describe_file_type
 from wetware.wasm.loading.instructions import skip_expression
 from wetware.wasm.loading.types import (
     FuncType,
@@ -37,7 +38,6 @@ from wetware.wasm.loading.types import (
     read_types,
     read_value_type,
 )
-from wetware.wasm.loading.unlike_wasm import HEAD, what_instead
 
 if TYPE_CHECKING:
     import mmap
@@ -242,7 +242,7 @@ def read_module(
     if kind is ModuleKind.COMPONENT:
         return ModuleInfo(kind, len(data))
     if kind is not ModuleKind.CORE:
-        raise _not_a_module(bytes(data[:HEAD]), len(data), kind)
+        raise _not_a_module(bytes(data[:SNIFF_BYTES]), len(data), kind)
     info = ModuleInfo(kind, len(data))
     _read_sections(Cursor(data, 8, len(data)), info)
     to_read = sum(s.end - s.content for s in info.sections if s.id in _READERS)
@@ -253,7 +253,7 @@ def read_module(
         if reader is not None:
             cursor = Cursor(data, section.content, section.end, f"the {_SECTION_NAMES[section.id]} section")
             reader(cursor, info)
-            cursor.done()
+            cursor.expect_end()
     _check_code(data, info)
     return info
 
@@ -289,7 +289,7 @@ def _not_a_module(head: bytes, size: int, kind: ModuleKind) -> LocalError:
         return NotWasmError(f"this is WebAssembly of version {version}; build it for version 1")
     if _MAGIC.startswith(head):
         return TruncatedModuleError(f"the module ends after {size} bytes; copy or fetch it again")
-    what = what_instead(head)
+    what = describe_file_type(head)
     if what is not None:
         return NotWasmError(f"this is not WebAssembly but {what}")
     return NotWasmError(
@@ -321,12 +321,14 @@ def _read_sections(cursor: Cursor, info: ModuleInfo) -> None:
         size = cursor.unsigned()
         content = cursor.skip(size)
         if number not in _SECTION_NAMES:
-            raise cursor.wrong(f"has a section with the unknown id {number}")
+            raise cursor.malformed_error(f"has a section with the unknown id {number}")
         name = ""
         if number:
             before, place = place, SECTION_ORDER.index(number)
             if place <= before:
-                raise cursor.wrong(f"has its {_SECTION_NAMES[number]} section twice or out of order")
+                raise cursor.malformed_error(
+                    f"has its {_SECTION_NAMES[number]} section twice or out of order"
+                )
         else:
             name = Cursor(cursor.data, content, cursor.pos, "a custom section").name(MAX_NAME_BYTES)
         info.sections.append(Section(number, start, content, cursor.pos, name))
@@ -364,7 +366,7 @@ def _read_imports(cursor: Cursor, info: ModuleInfo) -> None:
                 cursor.byte()
                 what = str(info.types[_type_index(cursor, info)])
             case _:
-                raise cursor.wrong(f"has an import of the unknown kind 0x{kind:02x}")
+                raise cursor.malformed_error(f"has an import of the unknown kind 0x{kind:02x}")
         info.imports.append(Import(module, name, _KINDS[kind], what))
     _check_count("tables", len(info.tables), MAX_TABLES)
     _check_count("memories", len(info.memories), MAX_MEMORIES)
@@ -378,7 +380,7 @@ def _check_count(what: str, used: int, allowed: int) -> None:
 def _type_index(cursor: Cursor, info: ModuleInfo) -> int:
     index = cursor.unsigned()
     if index >= len(info.types):
-        raise cursor.wrong(f"refers to type {index}, but only {len(info.types)} are declared")
+        raise cursor.malformed_error(f"refers to type {index}, but only {len(info.types)} are declared")
     return index
 
 
@@ -406,7 +408,7 @@ def _read_exports(cursor: Cursor, info: ModuleInfo) -> None:
     for _ in range(_count(cursor, "exports", MAX_EXPORTS)):
         name, kind, index = cursor.name(MAX_NAME_BYTES), cursor.byte(), cursor.unsigned()
         if kind >= len(_KINDS):
-            raise cursor.wrong(f"has an export of the unknown kind 0x{kind:02x}")
+            raise cursor.malformed_error(f"has an export of the unknown kind 0x{kind:02x}")
         info.exports.append(Export(name, _KINDS[kind], index, None if kind else info.function_type(index)))
 
 

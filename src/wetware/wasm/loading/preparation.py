@@ -4,7 +4,7 @@
    set up. Normally it runs during instantiation. But the descriptor router is instantiated after the guest,
    whose memory it needs, so a file call in the start function would fail. No guest code runs between
    instantiation and `ww:start`, so the guest sees no difference.
-2. Short writes are buffered (`gathering.py`).
+2. Short writes are buffered (`output_buffering.py`).
 3. Refused table growth is reported to the host (`refused_tables.py`).
 4. Small loops are unrolled (`unrolling.py`) if the engine checks the epoch in every iteration.
 """
@@ -20,9 +20,9 @@ from wetware.wasm.loading.types import FuncType
 if TYPE_CHECKING:
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["PREPARATION", "START", "UNROLLING_VERSION", "defers_start", "prepare"]
+__all__ = ["REWRITE_VERSION", "START", "UNROLLING_VERSION", "defers_start", "prepare"]
 
-PREPARATION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
+REWRITE_VERSION: Final = "refused-tables-1 deferred-start-1 quick-component-calls-2"
 """The combined version of the module and component rewrites. Changing it invalidates cached code."""
 UNROLLING_VERSION: Final = "unrolled-loops-1"
 """The version of the last rewrite, loop unrolling."""
@@ -41,7 +41,9 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
 
     Raises the errors of `read_module`.
     """
-    from wetware.wasm.loading.gathering import gather  # lazy: cached programs need neither
+    from wetware.wasm.loading.output_buffering import (
+        add_output_buffering,  # lazy: cached programs need neither
+    )
     from wetware.wasm.loading.refused_tables import report_refused_table_growth
     from wetware.wasm.loading.unrolling import unroll
 
@@ -49,7 +51,7 @@ def prepare(bytecode: bytes, info: ModuleInfo | None = None, *, epochs: bool = T
     if defers_start(info):
         assert info.start is not None
         bytecode = _defer_start_function(bytecode, export_entry(START, 0, info.start))
-    bytecode = report_refused_table_growth(gather(bytecode))
+    bytecode = report_refused_table_growth(add_output_buffering(bytecode))
     return unroll(bytecode) if epochs else bytecode
 
 

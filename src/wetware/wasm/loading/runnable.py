@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 __all__ = [
-    "GIVEN",
+    "PROVIDED_IMPORTS",
     "ImportTypeError",
     "MissingMemoryError",
     "MissingStartError",
@@ -27,12 +27,12 @@ __all__ = [
     "NotACommandError",
     "UnknownImportError",
     "check_runnable",
-    "what_it_needs",
+    "module_requirements",
 ]
 
 
 _TYPES = {"i": "i32", "l": "i64"}
-GIVEN: dict[tuple[str, str], FuncType] = {
+PROVIDED_IMPORTS: dict[tuple[str, str], FuncType] = {
     (PREVIEW1, name): FuncType(
         tuple(_TYPES[letter] for letter in letters), () if name == "proc_exit" else ("i32",)
     )
@@ -80,7 +80,7 @@ class Needs:
     minimum_memory: int
 
 
-def what_it_needs(info: ModuleInfo) -> Needs:
+def module_requirements(info: ModuleInfo) -> Needs:
     """Return the requirements of a core module."""
     wasi = {i.name for i in info.imports if i.module == PREVIEW1 and i.kind == "function"}
     others = {str(i) for i in info.imports if i.module != PREVIEW1 or i.kind != "function"}

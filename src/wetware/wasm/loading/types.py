@@ -132,7 +132,7 @@ def read_value_type(cursor: Cursor) -> str:
         return name
     if code in {0x63, 0x64}:
         return f"(ref {'null ' if code == 0x63 else ''}{_heap_type(cursor)})"
-    raise cursor.wrong(f"has a value type 0x{code:02x} that is not known")
+    raise cursor.malformed_error(f"has a value type 0x{code:02x} that is not known")
 
 
 def read_function_type(cursor: Cursor) -> FuncType:
@@ -151,7 +151,7 @@ def read_types(cursor: Cursor, limit: int) -> list[FuncType | None]:
         for _ in range(group):
             types.append(_sub_type(cursor))
             if len(types) > limit:
-                raise cursor.wrong(f"has more than {limit} types")
+                raise cursor.malformed_error(f"has more than {limit} types")
     return types
 
 
@@ -159,13 +159,15 @@ def read_memory_type(cursor: Cursor) -> MemoryType:
     """Read a memory's limits."""
     flags = cursor.byte()
     if flags > 0x0F:
-        raise cursor.wrong(f"has a memory with flags 0x{flags:02x} that are not known")
+        raise cursor.malformed_error(f"has a memory with flags 0x{flags:02x} that are not known")
     minimum, maximum = _limits(cursor, flags)
     page_size = PAGE_SIZE
     if flags & 8:
         exponent = cursor.unsigned()
         if exponent not in {0, 16}:
-            raise cursor.wrong(f"has a memory with pages of 2^{exponent} bytes, which are not known")
+            raise cursor.malformed_error(
+                f"has a memory with pages of 2^{exponent} bytes, which are not known"
+            )
         page_size = 1 << exponent
     return MemoryType(minimum, maximum, bool(flags & 4), bool(flags & 2), page_size)
 
@@ -174,12 +176,12 @@ def read_table_type(cursor: Cursor) -> TableType:
     """Read a table's element type and limits."""
     start = cursor.pos
     if _peek(cursor) in _NOT_REFERENCES:
-        raise cursor.wrong("has a table whose element type is not a reference type")
+        raise cursor.malformed_error("has a table whose element type is not a reference type")
     element = read_value_type(cursor)
     binary = bytes(cursor.data[start : cursor.pos])
     flags = cursor.byte()
     if flags & ~5:
-        raise cursor.wrong(f"has a table with flags 0x{flags:02x} that are not known")
+        raise cursor.malformed_error(f"has a table with flags 0x{flags:02x} that are not known")
     minimum, maximum = _limits(cursor, flags)
     return TableType(element, minimum, maximum, bool(flags & 4), binary)
 
@@ -189,7 +191,7 @@ def _limits(cursor: Cursor, flags: int) -> tuple[int, int | None]:
     minimum = cursor.unsigned(bits)
     maximum = cursor.unsigned(bits) if flags & 1 else None
     if maximum is not None and maximum < minimum:
-        raise cursor.wrong(f"declares a maximum of {maximum} below its minimum of {minimum}")
+        raise cursor.malformed_error(f"declares a maximum of {maximum} below its minimum of {minimum}")
     return minimum, maximum
 
 
@@ -204,14 +206,14 @@ def _heap_type(cursor: Cursor) -> str:
     if code >= 0:
         return str(code)
     if code not in _HEAP_TYPES:
-        raise cursor.wrong(f"has a heap type {code} that is not known")
+        raise cursor.malformed_error(f"has a heap type {code} that is not known")
     return _HEAP_TYPES[code]
 
 
 def _value_types(cursor: Cursor) -> tuple[str, ...]:
     count = cursor.unsigned()
     if count > _MAX_PARAMETERS:
-        raise cursor.wrong(
+        raise cursor.malformed_error(
             f"has a function of {count} parameters or results, but the limit is {_MAX_PARAMETERS}"
         )
     return tuple([read_value_type(cursor) for _ in range(count)])
@@ -231,11 +233,13 @@ def _sub_type(cursor: Cursor) -> FuncType | None:
         case 0x5F:
             count = cursor.unsigned()
             if count > _MAX_FIELDS:
-                raise cursor.wrong(f"has a struct of {count} fields, but the limit is {_MAX_FIELDS}")
+                raise cursor.malformed_error(
+                    f"has a struct of {count} fields, but the limit is {_MAX_FIELDS}"
+                )
             for _ in range(count):
                 _field(cursor)
         case _:
-            raise cursor.wrong(f"has a type of the form 0x{form:02x}, which is not known")
+            raise cursor.malformed_error(f"has a type of the form 0x{form:02x}, which is not known")
     return None
 
 
@@ -245,4 +249,4 @@ def _field(cursor: Cursor) -> None:
     else:
         read_value_type(cursor)
     if cursor.byte() > 1:
-        raise cursor.wrong("has a field with an invalid mutability flag")
+        raise cursor.malformed_error("has a field with an invalid mutability flag")

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final
 from wetware.errors import WetwareError
 from wetware.wasm.loading.binary import Buffer, Cursor, leb, view_of
 from wetware.wasm.loading.function_bodies import bodies_with
-from wetware.wasm.loading.instructions import GrowthFinder, skipping
+from wetware.wasm.loading.instructions import GrowthFinder, skip_pattern
 from wetware.wasm.loading.module import ModuleKind, read_module
 
 if TYPE_CHECKING:
@@ -82,7 +82,7 @@ def unroll(bytecode: bytes) -> bytes:
 
 def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator[_Loop]:
     """Yield the loops of a function that can be unrolled, in order."""
-    ordinary = skipping(_STRUCTURE).match
+    ordinary = skip_pattern(_STRUCTURE).match
     cursor = Cursor(data, begin, end, "a function")
     around: list[int] = []  # per open block: its start if it is a candidate loop, otherwise -1
     while cursor.pos < end:
@@ -125,7 +125,7 @@ def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
 
     Branches out of the loop are adjusted for the two extra labels.
     """
-    ordinary = skipping(_STRUCTURE | _BRANCHES).match
+    ordinary = skip_pattern(_STRUCTURE | _BRANCHES).match
     cursor = Cursor(data, begin, end, "a loop")
     pieces: list[Buffer] = []
     depth = 0

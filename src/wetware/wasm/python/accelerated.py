@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-__all__ = ["MACHINE", "PYTHONS", "WITHOUT_NATIVE_CODE", "newest_of", "without_native_code"]
+__all__ = ["PIP_PLATFORM_ARGUMENTS", "PYTHONS", "WITHOUT_NATIVE_CODE", "newest_of", "without_native_code"]
 
 WITHOUT_NATIVE_CODE: Final = frozenset(
     {"frozenlist", "markupsafe", "msgpack", "multidict", "propcache", "pyyaml", "tornado", "wrapt", "yarl"}
 )
 """Packages that import their native module inside a `try`, and have a pure-Python fallback."""
 
-MACHINE: Final = [
+PIP_PLATFORM_ARGUMENTS: Final = [
     *("--implementation", "cp"),
     *(
         part

@@ -11,18 +11,18 @@ from wetware.base.package_extras import COMPRESSION, EXTRAS
 from wetware.wasm.python import data_package
 from wetware.wasm.python.bundle import BundleError, collect, pack
 from wetware.wasm.python.compression import is_mentioned
-from wetware.wasm.python.declared import declared
+from wetware.wasm.python.declared import read_dependencies
 from wetware.wasm.python.fetch import fetch, how_to_install
 from wetware.wasm.python.wheels import Wheel, is_library, merge, normalized, read_wheel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
-__all__ = ["Built", "build"]
+__all__ = ["BuiltProgram", "build"]
 
 
 @dataclass(frozen=True, slots=True)
-class Built:
+class BuiltProgram:
     """A built program.
 
     Attributes:
@@ -43,7 +43,7 @@ def build(
     say: Callable[[str], object] = lambda _line: None,
     more: Mapping[str, bytes] | None = None,
     index_only: bool = False,
-) -> Built:
+) -> BuiltProgram:
     """Build the program at `path`, a file or a folder with a `__main__.py`.
 
     If `links` is given, or a folder `wheels` is next to `__main__.py`, the package index is not used. The
@@ -62,7 +62,7 @@ def build(
         BrokenError: The package index is unreachable.
     """
     program = collect(path)
-    needed = declared(path)
+    needed = read_dependencies(path)
     for line in needed.ignored:
         say(line)
     places = [*sorted({wheel.parent for wheel in needed.wheels}), *links]
@@ -84,7 +84,7 @@ def build(
         wheels.append(read_wheel(compression))
     wheels.sort(key=lambda wheel: wheel.name.lower())
     files = merge(program, wheels) | dict(more or {})
-    return Built(pack(files), len(files), wheels)
+    return BuiltProgram(pack(files), len(files), wheels)
 
 
 def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel]) -> bool:

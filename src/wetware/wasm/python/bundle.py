@@ -17,7 +17,7 @@ import stat
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.text import without_mark
+from wetware.base.text import strip_bom
 from wetware.errors import LimitError, LocalError, WetwareError
 
 if TYPE_CHECKING:
@@ -51,7 +51,7 @@ _EXCLUDED_SUFFIXES: Final = (
     ".pyz",
     ".whl",
 )  # build products, and packages, which must be included unpacked
-_USUAL_NAMES: Final = ("app.py", "main.py", "run.py", "cli.py")
+_COMMON_MAIN_NAMES: Final = ("app.py", "main.py", "run.py", "cli.py")
 _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 _UNIX: Final = 3  # the creator system recorded in every archive, on any host
 
@@ -99,13 +99,13 @@ def collect(path: str | os.PathLike[str]) -> dict[str, bytes]:
 def _normalized_content(name: str, content: bytes) -> bytes:
     """Return a file's content for the archive, converting Python source saved as UTF-16 to UTF-8."""
     if name.endswith(".py") and content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return without_mark(content)
+        return strip_bom(content)
     return content
 
 
 def _missing_main_message(root: Path) -> str:
     said = f"the folder {root} has no {MAIN}: "
-    usual = next((name for name in _USUAL_NAMES if (root / name).is_file()), None)
+    usual = next((name for name in _COMMON_MAIN_NAMES if (root / name).is_file()), None)
     if usual is not None:
         return f"{said}rename its {usual} to {MAIN}, or give that file: {root / usual}"
     return f"{said}put the program's entry point into a file of that name"

@@ -7,7 +7,8 @@ next to `__main__.py` holds packages that need not be fetched.
 Invariants:
 
 1. Only index packages and wheels are accepted. For anything else, pip would run its code to build a wheel.
-2. Unsupported declarations (groups, extras, other tools' files) are reported in `Declared.ignored`.
+2. Unsupported declarations (groups, extras, other tools' files) are reported in
+   `DeclaredDependencies.ignored`.
 """
 
 from __future__ import annotations
@@ -17,12 +18,18 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from wetware.base.text import decoded, toml
+from wetware.base.text import decode_text, parse_toml
 from wetware.errors import LocalError
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.poetry import requirements_of
 
-__all__ = ["WHEELS", "Declared", "declared", "is_index_requirement", "script_requirements"]
+__all__ = [
+    "WHEELS",
+    "DeclaredDependencies",
+    "is_index_requirement",
+    "read_dependencies",
+    "script_requirements",
+]
 
 WHEELS: Final = "wheels"
 
@@ -46,7 +53,7 @@ _SCRIPT_BLOCK_START: Final = re.compile(r"^#[ \t]*///[ \t]*script[ \t]*$", re.MU
 
 
 @dataclass(frozen=True, slots=True)
-class Declared:
+class DeclaredDependencies:
     """The declared dependencies of a program.
 
     Attributes:
@@ -74,7 +81,7 @@ def is_index_requirement(requirement: str) -> bool:
     )
 
 
-def declared(path: Path) -> Declared:
+def read_dependencies(path: Path) -> DeclaredDependencies:
     """Read the declared packages of the program at `path`, a file or a folder.
 
     Raises:
@@ -92,9 +99,9 @@ def declared(path: Path) -> Declared:
             said = _lines(source, set())
             for line in said:
                 _check_is_package(line, source, folder)
-            return Declared(source if said else None, folder, (), wheels)
+            return DeclaredDependencies(source if said else None, folder, (), wheels)
         elif (source := path / _PROJECT).is_file():
-            requirements, ignored = _project_dependencies(toml(_text(source)))
+            requirements, ignored = _project_dependencies(parse_toml(_text(source)))
         else:
             requirements = ()
         if path.is_dir() and not requirements:
@@ -109,11 +116,11 @@ def declared(path: Path) -> Declared:
         raise BundleError(f"{source} cannot be read: {error}; correct it") from None
     for requirement in requirements:
         _check_is_package(requirement, source, folder)
-    return Declared(source if requirements else None, folder, requirements, wheels, ignored)
+    return DeclaredDependencies(source if requirements else None, folder, requirements, wheels, ignored)
 
 
 def _text(path: Path) -> str:
-    return decoded(path.read_bytes(), "it", python=True)
+    return decode_text(path.read_bytes(), "it", python=True)
 
 
 def _lines(path: Path, seen: set[Path]) -> list[str]:
@@ -193,4 +200,4 @@ def script_requirements(text: str) -> tuple[str, ...]:
     if len(_SCRIPT_BLOCK_START.findall(text)) > 1:
         raise ValueError("it has more than one '# /// script' block")
     lines = (line.removeprefix("# ").removeprefix("#") for line in found["content"].splitlines())
-    return _strings(toml("\n".join(lines)))
+    return _strings(parse_toml("\n".join(lines)))

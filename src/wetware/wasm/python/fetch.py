@@ -32,7 +32,7 @@ from wetware.base.process_group import process_group
 from wetware.errors import BrokenError
 from wetware.wasm.python import data_package, guest_pip
 from wetware.wasm.python.accelerated import (
-    MACHINE,
+    PIP_PLATFORM_ARGUMENTS,
     PYTHONS,
     WITHOUT_NATIVE_CODE,
     newest_of,
@@ -40,12 +40,19 @@ from wetware.wasm.python.accelerated import (
 )
 from wetware.wasm.python.bundle import BundleError
 from wetware.wasm.python.pip_output import PipOutput
-from wetware.wasm.python.wheels import PYTHON, WASI, WHY, NativeCodeError, native_tag, normalized
+from wetware.wasm.python.wheels import (
+    NATIVE_CODE_EXPLANATION,
+    PYTHON,
+    WASI,
+    NativeCodeError,
+    native_tag,
+    normalized,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from wetware.wasm.python.declared import Declared
+    from wetware.wasm.python.declared import DeclaredDependencies
 
 __all__ = ["MissingPipError", "fetch", "how_to_install"]
 
@@ -69,7 +76,7 @@ class MissingPipError(BundleError):
 
 
 def fetch(
-    needed: Declared,
+    needed: DeclaredDependencies,
     into: Path,
     *,
     links: Sequence[Path],
@@ -118,7 +125,11 @@ def fetch(
 
 
 def _fetch(
-    needed: Declared, into: Path, links: Sequence[Path], say: Callable[[str], object], more: Sequence[str]
+    needed: DeclaredDependencies,
+    into: Path,
+    links: Sequence[Path],
+    say: Callable[[str], object],
+    more: Sequence[str],
 ) -> list[Path]:
     """Like `fetch`, with additional arguments for pip."""
     if find_spec("pip") is None:
@@ -176,7 +187,7 @@ class _MessageFilter:
             self._say(line)
 
 
-def _silent(_line: str) -> None:
+def _discard_message(_line: str) -> None:
     """Discard a message."""
 
 
@@ -194,7 +205,11 @@ def _make_pure(
         machine = into.parent / "machine"
         command = ["download", "--no-deps", "--dest", str(machine), "--only-binary", ":all:", wanted]
         for python in PYTHONS:  # an old release has no wheels for newer Pythons
-            code, _ = _pip([*command, *MACHINE, "--python-version", python], folder, PipOutput(_silent))
+            code, _ = _pip(
+                [*command, *PIP_PLATFORM_ARGUMENTS, "--python-version", python],
+                folder,
+                PipOutput(_discard_message),
+            )
             if not code:
                 break
         links = [machine]
@@ -290,7 +305,7 @@ def _error_for_pip_failure(
 def _advice(names: Sequence[str]) -> str:
     """Return advice about packages that exist only with native machine code."""
     if not set(names) <= EXTRAS.keys():
-        return WHY
+        return NATIVE_CODE_EXPLANATION
     installed = data_package.wheels()
     if extras := sorted({EXTRAS[name] for name in names if name not in installed}):
         return how_to_install(extras)

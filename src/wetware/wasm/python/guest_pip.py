@@ -91,13 +91,13 @@ def _skip_index_for(names: set[str]) -> None:
 def _read_files_as_saved() -> None:
     """Make pip read requirements files in every encoding that wetware supports."""
     sys.path.insert(0, str(Path(__file__).parents[3]))
-    from wetware.base.text import decoded
+    from wetware.base.text import decode_text
 
     del sys.path[0]
     files: Any = importlib.import_module("pip._internal.req.req_file")
     for name in ("auto_decode", "_decode_req_file"):  # the names before and since pip 25
         if hasattr(files, name):
-            setattr(files, name, lambda content, called="the file": decoded(content, called, python=True))
+            setattr(files, name, lambda content, called="the file": decode_text(content, called, python=True))
 
 
 def _allow_prereleases() -> None:

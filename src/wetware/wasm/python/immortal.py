@@ -1,8 +1,8 @@
 """Marks Python objects as immortal in the memory image that processes start from.
 
 CPython stores reference counts in the objects, so using an object dirties its shared page. Immortal objects
-are not counted. `guest/runner/lasting.py` lists the objects that are never freed, and the instructions that
-were specialised to load them as mortal.
+are not counted. `guest/runner/permanent_objects.py` lists the objects that are never freed, and the
+instructions that were specialised to load them as mortal.
 
 Source: CPython 3.14, `Include/refcount.h` (32-bit systems).
 """
@@ -22,7 +22,7 @@ _MAX_MORTAL_REFCOUNT: Final = 1 << 24
 
 
 def make_immortal(memory: bytearray) -> int:
-    """Make the objects that `guest/runner/lasting.py` listed immortal, and return how many were changed.
+    """Make the objects that `guest/runner/permanent_objects.py` listed immortal, and return how many were changed.
 
     The list also names bytecode instructions. If those instructions are not found in the memory, nothing is
     changed, because a wrong list would corrupt the interpreter.

@@ -22,8 +22,9 @@ from wetware.wasm.component.fusing import fuse
 from wetware.wasm.component.image import without_data
 from wetware.wasm.component.numbered_handles import number_handles
 from wetware.wasm.component.pthreads import GilLayout
-from wetware.wasm.component.quick_calls import quicken
+from wetware.wasm.component.quick_calls import rewrite_with_fast_calls
 from wetware.wasm.component.reader import read_component
+from wetware.wasm.dirty_pages import OwnedFile
 from wetware.wasm.image_memory import MemoryImage
 from wetware.wasm.linking.layout import Interpreter
 from wetware.wasm.linking.linked_component import link, main_module
@@ -35,9 +36,12 @@ from wetware.wasm.loading.types import MemoryType, TableType
 from wetware.wasm.python import data_package
 from wetware.wasm.python.c_stack import with_growing_stack
 from wetware.wasm.python.immortal import make_immortal
-from wetware.wasm.python.landmarks import Landmarks, find_gil, find_landmarks
+from wetware.wasm.python.interpreter_addresses import (
+    InterpreterAddresses,
+    find_gil,
+    find_interpreter_addresses,
+)
 from wetware.wasm.python.sqlite_locks import use_posix_locks
-from wetware.wasm.written_pages import HeldFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -66,12 +70,12 @@ class Parts:
     memories: list[MemoryType]
     tables: list[TableType]
     image: MemoryImage
-    landmarks: Landmarks
-    source: HeldFile | None = None
+    landmarks: InterpreterAddresses
+    source: OwnedFile | None = None
     modules: Mapping[str, Cid] = field(default_factory=dict)
 
 
-def keep(path: Path, content: bytes | bytearray) -> None:
+def write_atomically(path: Path, content: bytes | bytearray) -> None:
     """Write a file atomically, so that other processes never see it incomplete."""
     with tempfile.NamedTemporaryFile(dir=path.parent, prefix=".new-", delete=False) as file:
         try:
@@ -96,28 +100,32 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
     if taken_apart is None:
         raise BrokenError("componentize-py has built an interpreter of an unknown kind")
     code, content = taken_apart
-    landmarks = find_landmarks(content)
+    landmarks = find_interpreter_addresses(content)
     if landmarks is None:
         raise BrokenError("componentize-py has built a Python whose memory is laid out in an unknown way")
     make_immortal(content)
     use_posix_locks(content)
     shared = Shared()
     fused = fuse(code, shared, GilLayout(*find_gil(content)))
-    source = number_handles(quicken(with_growing_stack(fused)))
+    source = number_handles(rewrite_with_fast_calls(with_growing_stack(fused)))
     if optimize is not None:
         source = optimize(source)
-    keep(path.with_suffix(".image"), content)
+    write_atomically(path.with_suffix(".image"), content)
     symbols = {"addresses": shared.addresses, "places": shared.places}
-    keep(path.with_suffix(".symbols"), json.dumps(symbols).encode())
+    write_atomically(path.with_suffix(".symbols"), json.dumps(symbols).encode())
     info = read_component(source)
-    return _write_rest(path, source, info.memories, info.tables, landmarks)
+    return _write_metadata(path, source, info.memories, info.tables, landmarks)
 
 
-def _write_rest(
-    path: Path, source: bytes, memories: list[MemoryType], tables: list[TableType], landmarks: Landmarks
+def _write_metadata(
+    path: Path,
+    source: bytes,
+    memories: list[MemoryType],
+    tables: list[TableType],
+    landmarks: InterpreterAddresses,
 ) -> Units:
     units = units_of(source)
-    keep(path, source)
+    write_atomically(path, source)
     note = {
         "code": str(Cid.of(units.component)),
         "modules": {name: str(Cid.of(module)) for name, module in units.modules.items()},
@@ -125,7 +133,7 @@ def _write_rest(
         "tables": [[table.minimum, table.maximum] for table in tables],
         "landmarks": landmarks,
     }
-    keep(path.with_suffix(".json"), json.dumps(note).encode())
+    write_atomically(path.with_suffix(".json"), json.dumps(note).encode())
     return units
 
 
@@ -150,13 +158,15 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Unit
     linked = link(source, interpreter, libraries, data_package.merged(data_package.LINKING))
     content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
     content.extend(bytes(-len(content) % _PAGE))
-    keep(path.with_suffix(".image"), content)
+    write_atomically(path.with_suffix(".image"), content)
     memories = [MemoryType(len(content) // _PAGE, None), *parts.memories[1:]]
     tables = [
         TableType("funcref", linked.table, table.maximum) if table is largest else table
         for table in parts.tables
     ]
-    return _write_rest(path, linked.component, memories, tables, parts.landmarks.with_native_modules(content))
+    return _write_metadata(
+        path, linked.component, memories, tables, parts.landmarks.with_native_modules(content)
+    )
 
 
 def _range(low: object, high: object) -> tuple[int, int | None]:
@@ -173,7 +183,7 @@ def read_parts(path: Path) -> Parts | None:
         image = MemoryImage(path.with_suffix(".image"))
         if image.size != memories[0].minimum_bytes:  # the image is corrupt
             return None
-        landmarks = Landmarks(*note["landmarks"])
-        return Parts(Cid.parse(note["code"]), memories, tables, image, landmarks, HeldFile(path), modules)
+        landmarks = InterpreterAddresses(*note["landmarks"])
+        return Parts(Cid.parse(note["code"]), memories, tables, image, landmarks, OwnedFile(path), modules)
     except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
         return None

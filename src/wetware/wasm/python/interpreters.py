@@ -21,15 +21,15 @@ from wetware.errors import WetwareError
 from wetware.wasm.component.linkage import ComponentLinkage
 from wetware.wasm.image_memory import ImageMemories
 from wetware.wasm.loading.compiler import from_elsewhere
-from wetware.wasm.python import own_interpreter, runner
+from wetware.wasm.python import linked_interpreter, runner
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Mapping
 
+    from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.engine import Engine
     from wetware.wasm.loading.compiler import Compiler
     from wetware.wasm.python.runner import Runner
-    from wetware.wasm.written_pages import HeldFile
 
 __all__ = ["Interpreters"]
 
@@ -54,7 +54,7 @@ class Interpreters:
     def __init__(self, engine: Engine, compiler: Compiler, replaced: Callable[[Runner], None]) -> None:
         def tools(*, command: bool) -> tuple[Compiler, ComponentLinkage]:
             other = engine.with_memories(ImageMemories(), command=command)
-            return compiler.of(other, unhurried=command), ComponentLinkage(other, engine)
+            return compiler.for_interpreters(other, unhurried=command), ComponentLinkage(other, engine)
 
         self._checked = tools(command=False)
         self._unchecked = tools(command=True) if engine.command and compiler.cache is not None else None
@@ -72,7 +72,7 @@ class Interpreters:
     async def with_modules(self, libraries: Mapping[str, bytes]) -> Runner:
         """Return the interpreter with these native modules. See `own_interpreter.obtain` for errors."""
         if libraries:
-            return await own_interpreter.obtain(*self._checked, libraries)
+            return await linked_interpreter.obtain(*self._checked, libraries)
         if self._common is None:
             self._common = _start_trusted_task(self._obtain())
         try:
@@ -84,7 +84,10 @@ class Interpreters:
             raise
 
     async def _obtain(self) -> Runner:
-        if self._unchecked is not None and (found := await runner.ready(*self._unchecked)) is not None:
+        if (
+            self._unchecked is not None
+            and (found := await runner.load_if_ready(*self._unchecked)) is not None
+        ):
             return found
         checked = await runner.obtain(*self._checked)
         if self._unchecked is not None:
@@ -114,13 +117,13 @@ class Interpreters:
         self._common.set_result(quick)
         self._replaced(checked)
 
-    async def quickest(self) -> None:
+    async def finish_recompilation(self) -> None:
         """Start the deferred compilation of the faster interpreter now, and wait until it has finished."""
         self._recompile_requested.set()
         if self._quickening is not None:
             await asyncio.shield(self._quickening)
 
-    async def sent(self, name: str, component: HeldFile, image: HeldFile) -> Runner:
+    async def from_snapshot(self, name: str, component: OwnedFile, image: OwnedFile) -> Runner:
         """Return the interpreter that came with a snapshot. See `make_runner` for errors."""
         from wetware.wasm.python.sent_interpreter import make_runner
 

@@ -56,7 +56,7 @@ _FORMAT: Final = "python code 1"
 _INDEX_LENGTH_BYTES: Final = 8  # the first bytes of an entry: the length of its index
 
 
-class Asker(Waker, Protocol):
+class CodeRequester(Waker, Protocol):
     """A process that requests code.
 
     Attributes:
@@ -131,7 +131,7 @@ class ModuleCode:
         self._work: asyncio.Task[None] | None = None
 
     # --- for the thread that polls a process ---
-    def take(self, asker: Asker, path: str) -> bytes | None:
+    def take(self, asker: CodeRequester, path: str) -> bytes | None:
         """Return a module's compiled code, or b"" if the process must compile the module itself.
 
         Return None if the process must wait for the code.

@@ -27,8 +27,8 @@ from wetware.process.reasons import Exited, ExitReason
 from wetware.wasm.image_memory import MemoryImage
 from wetware.wasm.loading.compiler import from_elsewhere
 from wetware.wasm.python.bundle import BundleError
+from wetware.wasm.python.linked_interpreter import prune
 from wetware.wasm.python.module_code import code_key
-from wetware.wasm.python.own_interpreter import prune
 from wetware.wasm.python.program import PythonProgram
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from wetware.wasm.loading.bytecode import BytecodeCache
     from wetware.wasm.program import Program
 
-__all__ = ["IMPORTS", "NAME", "Preloading", "RunAlone", "imports_file", "names_in"]
+__all__ = ["IMPORTS", "NAME", "IsolatedRunner", "Preloading", "imports_file", "names_in"]
 
 IMPORTS: Final = ".imports"
 """The file in a bundle that lists the modules to preload, one per line."""
@@ -52,7 +52,7 @@ _MODULE: Final = re.compile(r"[^\W\d]\w*(\.[^\W\d]\w*)*")
 _log = logging.getLogger(__name__)
 
 
-class RunAlone(Protocol):
+class IsolatedRunner(Protocol):
     """A function that runs a program with limits and without any grants."""
 
     async def __call__(self, program: Program, name: str) -> tuple[ExitReason, str]:
@@ -90,7 +90,7 @@ class Preloading:
         run: Runs the importing process.
     """
 
-    def __init__(self, bytecode: BytecodeCache, run: RunAlone) -> None:
+    def __init__(self, bytecode: BytecodeCache, run: IsolatedRunner) -> None:
         self._bytecode = bytecode
         self._run = run
         self._programs: deque[PythonProgram] = deque()
@@ -111,7 +111,7 @@ class Preloading:
             problem = "" if kept.exists() else await self._import(program, imports, kept)
             if not problem:
                 try:
-                    program.begin_with(NAME, MemoryImage(kept))
+                    program.set_start_image(NAME, MemoryImage(kept))
                 except OSError as error:
                     problem = f"{error.strerror}"
             if problem:
@@ -121,7 +121,7 @@ class Preloading:
                 await asyncio.to_thread(prune, directory, kept, ".image", MAX_IMAGES)
         self._programs.append(program)
         if len(self._programs) > MAX_IMAGES:
-            self._programs.popleft().begin_with(NAME, None)
+            self._programs.popleft().set_start_image(NAME, None)
 
     async def _import(self, program: PythonProgram, imports: bytes, path: Path) -> str:
         """Import modules, and write the process's memory to a file. Return an error message, or ""."""
@@ -145,10 +145,10 @@ class _PreloaderProgram(PythonProgram):
         super().__init__(bytecode, program.runner, program.cid, program.size, {})
         self.encoded = [*program.encoded, (IMPORTS.encode(), imports)]
         if program.modules is not None:
-            self.take_module_code(program.modules)
+            self.set_module_source(program.modules)
         self._path = path
 
-    def following(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
         if phase == 0:
             return self.begin_call(fiber, instance, error)
         memories = self.engine.memories

@@ -33,7 +33,7 @@ from wetware.wasm.memory_maps import MAPS_PER_MEMORY
 from wetware.wasm.python.bundle import MAIN
 from wetware.wasm.streams.inputs import CLOSED
 from wetware.wasm.traps import UNCAUGHT_EXCEPTION
-from wetware.wasm.wasi2.file_nodes import DEVICES, OWN, Node, Space, folder_of, time_zones
+from wetware.wasm.wasi2.file_nodes import DEVICES, PROGRAM_SPACE, Node, Space, folder_of, time_zones
 from wetware.wasm.wasi2.file_tree import FileTree
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ RUN_SNIPPETS: Final = b"from wetware.guest.snippets import main\nmain()\n"
 """The main module of the program that reads and runs snippets."""
 
 _HINT_AUDIENCE: Final = os.environ.get("WW_HINTS_FOR", "python")
-"""The audience for guests' error hints (`hints.address`). The `ww` command sets this variable."""
+"""The audience for guests' error hints (`hints.set_audience`). The `ww` command sets this variable."""
 
 LOADS_BEFORE_SNAPSHOT: Final = 3
 """After this many `load` calls with one program name, later processes start from a snapshot."""
@@ -72,7 +72,7 @@ _arguments = list_of(text)
 _environment = list_of(tuple_of(text, text))
 _LOAD: Final = [b"load"]
 _RUN: Final = [b"run"]
-_GO_ON: Final = [b"go-on"]
+_RESUME_EXPORT: Final = [b"go-on"]
 _RUN_THREAD: Final = [b"run-thread"]
 
 
@@ -180,7 +180,7 @@ class PythonProgram(InstanceProgram):
             return self._by_name.get(path[1:].encode(errors="replace"), b"").decode().encode("latin-1")
         return b"" if self._source is None else self._source.take(asker, path)
 
-    def take_module_code(self, source: ModuleSource) -> None:
+    def set_module_source(self, source: ModuleSource) -> None:
         self._source = source
 
     def file_tree(self, caller: Caller) -> FileTree:
@@ -194,7 +194,7 @@ class PythonProgram(InstanceProgram):
             self._own_files = folder_of(files)
         own, name = self._own_files, self.name_of(caller)
         sends_files = _is_snippet_runner(own.content[MAIN].unpacked())
-        tree = FileTree(Space(MAX_FILE_BYTES) if sends_files else OWN, caller.take_memory)
+        tree = FileTree(Space(MAX_FILE_BYTES) if sends_files else PROGRAM_SPACE, caller.charge_memory)
         if len(own.content) > 1:
             tree.mount(name, own)
         elif not sends_files:
@@ -204,9 +204,9 @@ class PythonProgram(InstanceProgram):
         tree.mount("tmp", tree.new_folder(Space()))
         return tree
 
-    def commitment(self, memory: int) -> tuple[int, int]:
+    def initial_memory_charge(self, memory: int) -> tuple[int, int]:
         """Return the bytes charged at spawn. Only the part of the image that a process modifies counts."""
-        own = super().commitment(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
+        own = super().initial_memory_charge(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
         return own, own  # no program makes the interpreter's tables grow
 
     def name_of(self, fiber: Caller) -> str:
@@ -257,7 +257,7 @@ class PythonProgram(InstanceProgram):
         """Return whether an image fits within a process's memory limit."""
         return image.size <= self.budget(fiber.limits.memory).memory_bytes
 
-    def begin_with(self, name: str, image: MemoryImage | None) -> None:
+    def set_start_image(self, name: str, image: MemoryImage | None) -> None:
         """Make processes named `name` start from `image`, a memory image taken after the program was loaded.
 
         If `image` is None, processes start normally again.
@@ -283,16 +283,16 @@ class PythonProgram(InstanceProgram):
         )
         return call.begin(context, instance, _LOAD, error)
 
-    def following(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, phase: int, instance: int, _trap: int, error: int) -> int | None:
         if phase == 0 and not fiber.keep.skips:
             return self.begin_call(fiber, instance, error)
         if phase == 1 and isinstance(fiber.keep, Call) and not fiber.keep.returns:
             self._snapshot_after_load(fiber)
         elif phase:
-            return self.rest(fiber, instance, error) if _result_of(fiber) is None else None
+            return self.wait_for_request(fiber, instance, error) if _result_of(fiber) is None else None
         return self._begin_run(fiber, instance, error)
 
-    def rest(self, fiber: Guest, instance: int, error: int) -> int:
+    def wait_for_request(self, fiber: Guest, instance: int, error: int) -> int:
         """Make a process idle: it waits for its next request, with no call on its stack."""
         fiber.keep.close()
         if fiber.stacks is not None:
@@ -309,7 +309,7 @@ class PythonProgram(InstanceProgram):
         if fiber.inputs[0].available(fiber) is None:
             return None
         fiber.keep = call = Call([])
-        fiber.future = call.begin(fiber.context, instance, _GO_ON, error)
+        fiber.future = call.begin(fiber.context, instance, _RESUME_EXPORT, error)
         return 0
 
     def _snapshot_after_load(self, fiber: Guest) -> None:
@@ -325,7 +325,7 @@ class PythonProgram(InstanceProgram):
         if loads == LOADS_BEFORE_SNAPSHOT:
             self._loads.clear()
             # The image would refer to resources or threads that later processes lack.
-            if fiber.handles.given or fiber.threads is not None:
+            if fiber.handles.ever_used or fiber.threads is not None:
                 return
             image = self.engine.memories.copy(fiber).image()
             if image.size == self._image.size:  # a larger one might not fit later processes' limits
@@ -350,7 +350,7 @@ class PythonProgram(InstanceProgram):
         )
         return call.begin(context, instance, _RUN, error)
 
-    def final(self, fiber: Guest, reason: ExitReason) -> ExitReason:
+    def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the final exit reason of a process.
 
         Here, a refused memory request is blamed only if the process ended abnormally. `outcome` handles
@@ -359,7 +359,7 @@ class PythonProgram(InstanceProgram):
         fiber.refused_memory = fiber.refused_memory and not isinstance(reason, Exited)
         if isinstance(reason, Trapped) and reason.message.startswith(UNCAUGHT_EXCEPTION):
             reason = self._with_exception_type(fiber, reason)
-        return super().final(fiber, reason)
+        return super().abnormal_exit_reason(fiber, reason)
 
     def _with_exception_type(self, fiber: Guest, reason: Trapped) -> Trapped:
         """Add the type of an uncaught C++ exception to the exit reason."""

@@ -22,11 +22,18 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from wetware.wasm.caller import Caller, Guest
+    from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.memory_image import MemoryImage
-    from wetware.wasm.wasi2.file_tree import FileTree, Saved
-    from wetware.wasm.written_pages import HeldFile
+    from wetware.wasm.wasi2.file_tree import FileTree, SavedFile
 
-__all__ = ["IdleProcessCapture", "ResumedProgram", "State", "check_no_threads", "files_of", "take_at_rest"]
+__all__ = [
+    "IdleProcessCapture",
+    "ResumedProgram",
+    "State",
+    "capture_when_idle",
+    "check_no_threads",
+    "files_of",
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,10 +54,10 @@ class State:
     program: PythonProgram
     name: str
     image: MemoryImage
-    files: Sequence[Saved]
+    files: Sequence[SavedFile]
     clock: int
     cpu_ns: int
-    source: HeldFile | None = None
+    source: OwnedFile | None = None
     protocol: int = PROTOCOL_VERSION
 
 
@@ -68,7 +75,7 @@ class _Capture:
             self._callback(error)
 
 
-def take_at_rest(fiber: Guest, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
+def capture_when_idle(fiber: Guest, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
     """Capture a process's state once it has called `prepare-rest` and then become idle.
 
     `prepare-rest` is declared in `guest/runner/guest.wit`. The thread that runs the process calls `callback`.
@@ -84,11 +91,11 @@ def check_no_threads(fiber: Guest) -> None:
         raise LocalError(f"threads are still running ({names}): stop and join them first")
 
 
-def files_of(fiber: Guest) -> tuple[Sequence[Saved], int]:
+def files_of(fiber: Guest) -> tuple[Sequence[SavedFile], int]:
     """Return a process's in-memory files, and its clock in nanoseconds."""
     tree, program = fiber.handles.tree, fiber.program
     if tree is not None:
-        files: Sequence[Saved] = tree.saved()
+        files: Sequence[SavedFile] = tree.saved()
     else:  # it has not accessed any since it started
         files = program.state.files if isinstance(program, ResumedProgram) else ()
     return files, time.monotonic_ns() - fiber.clock_base
@@ -157,9 +164,9 @@ class ResumedProgram(PythonProgram):
         super().prepare(fiber)
         fiber.clock_base -= self.state.clock
 
-    def following(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
+    def start_next_phase(self, fiber: Guest, phase: int, instance: int, trap: int, error: int) -> int | None:
         return (
-            super().following(fiber, phase, instance, trap, error)
+            super().start_next_phase(fiber, phase, instance, trap, error)
             if phase
-            else self.rest(fiber, instance, error)
+            else self.wait_for_request(fiber, instance, error)
         )

@@ -36,7 +36,7 @@ from wetware.wasm.installation import check_installation
 from wetware.wasm.linking.units import units_of
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.module import read_module
-from wetware.wasm.loading.preparation import PREPARATION
+from wetware.wasm.loading.preparation import REWRITE_VERSION
 from wetware.wasm.python import data_package
 from wetware.wasm.python.interpreter_files import read_parts, write_parts
 
@@ -61,11 +61,11 @@ __all__ = [
     "files",
     "how_to_install_builder",
     "is_building",
-    "is_kept",
-    "kept",
+    "is_cached",
+    "load_cached",
+    "load_if_ready",
     "make",
     "obtain",
-    "ready",
     "sources",
 ]
 
@@ -92,7 +92,7 @@ _LOCK_POLL_SECONDS: Final = 0.2
 _SIZE_POLL_SECONDS: Final = 2.0
 _PACKAGE: Final = Path(__file__).parent.parent.parent
 _RUNNER: Final = _PACKAGE / "guest" / "runner"
-_ROOMS: Final = (
+_GUEST_SOURCE_PATHS: Final = (
     *("guest", "capnp", "raft", "schema", "base", "spawn"),
     *("services/capstore", "services/channels", "serving/wire"),
     *("services/blobs/__init__.py", "services/blobs/client.py"),
@@ -155,7 +155,7 @@ class Runner:
                 module.close()
 
 
-def is_kept() -> bool:
+def is_cached() -> bool:
     """Return whether the guest interpreter is already built on this machine, or came with the package."""
     name = f"{cid_of(sources())}.wasm"
     return (PACKAGED / name).is_file() or (cache_root() / "runners" / name).is_file()
@@ -185,17 +185,17 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
     files = await asyncio.to_thread(sources)
     cid = await asyncio.to_thread(cid_of, files)
     packaged = PACKAGED / f"{cid}.wasm"
-    if (runner := await kept(compiler, linkage, cid, packaged)) is not None:
+    if (runner := await load_cached(compiler, linkage, cid, packaged)) is not None:
         return runner
     path = packaged if packaged.is_file() else cache_path("runners", cid)
     return await make(compiler, linkage, cid, path, partial(_write_runner_files, files))
 
 
-async def ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
+async def load_if_ready(compiler: Compiler, linkage: ComponentLinkage) -> Runner | None:
     """Return the guest interpreter if it can be loaded without building or compiling, or else None."""
     cid = await asyncio.to_thread(lambda: cid_of(sources()))
     for path in (PACKAGED / f"{cid}.wasm", cache_path("runners", cid)):
-        if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
+        if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
             return runner
     return None
 
@@ -244,12 +244,12 @@ async def make(
 
     Errors from `write` and from compilation propagate.
     """
-    if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
+    if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
         return runner
     _building.append(cid)
     try:
         async with _build_lock(path):
-            if path is not None and (runner := await kept(compiler, linkage, cid, path)) is not None:
+            if path is not None and (runner := await load_cached(compiler, linkage, cid, path)) is not None:
                 return runner  # another process built it meanwhile
             with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
                 try:
@@ -266,7 +266,7 @@ async def make(
         _building.remove(cid)
 
 
-async def kept(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Path) -> Runner | None:
+async def load_cached(compiler: Compiler, linkage: ComponentLinkage, cid: Cid, path: Path) -> Runner | None:
     """Return the guest interpreter if all its files and native code are cached, or else None."""
     parts = read_parts(path)
     component = None if parts is None else await _cached_component(compiler, parts.code)
@@ -353,7 +353,7 @@ def sources() -> dict[str, bytes]:
     found = {"app.py": _RUNNER / "app.py", "guest.wit": _RUNNER / "guest.wit"}
     for path in (_PACKAGE / "__init__.py", _PACKAGE / "_moved.py", _PACKAGE / "errors.py"):
         found[f"wetware/{path.name}"] = path
-    for room in _ROOMS:
+    for room in _GUEST_SOURCE_PATHS:
         place = _PACKAGE / room
         for path in place.rglob("*.py") if place.is_dir() else (place,):
             if path != _RUNNER / "app.py" and "__pycache__" not in path.parts:
@@ -365,7 +365,7 @@ def cid_of(files: Mapping[str, bytes]) -> Cid:
     """Return the CID that identifies the interpreter that the installed builder makes from these files."""
     hasher = blake3()
     for part in (
-        f"{_BUILDER} {_SERIES} {PREPARATION} {_LAYOUT_VERSION}".encode(),
+        f"{_BUILDER} {_SERIES} {REWRITE_VERSION} {_LAYOUT_VERSION}".encode(),
         *(p for n, c in files.items() for p in (n.encode(), c)),
     ):
         hasher.update(len(part).to_bytes(8, "little") + part)

@@ -26,15 +26,15 @@ from wetware.wasm.linking.units import units_of
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.types import MemoryType
 from wetware.wasm.memory_image import MemoryImage
+from wetware.wasm.python.interpreter_addresses import find_interpreter_addresses
 from wetware.wasm.python.interpreter_files import Parts
-from wetware.wasm.python.landmarks import find_landmarks
 from wetware.wasm.python.runner import Runner, compiled
 
 if TYPE_CHECKING:
     from wetware.wasm.component.linkage import ComponentLinkage
+    from wetware.wasm.dirty_pages import OwnedFile
     from wetware.wasm.linking.units import Units
     from wetware.wasm.loading.compiler import Compiler
-    from wetware.wasm.written_pages import HeldFile
 
 __all__ = ["InvalidInterpreterError", "make_runner"]
 
@@ -46,7 +46,7 @@ class InvalidInterpreterError(LocalError):
 
 
 async def make_runner(
-    compiler: Compiler, linkage: ComponentLinkage, component: HeldFile, image: HeldFile
+    compiler: Compiler, linkage: ComponentLinkage, component: OwnedFile, image: OwnedFile
 ) -> Runner:
     """Create an interpreter from a component and its original memory image.
 
@@ -61,7 +61,7 @@ async def make_runner(
         raise InvalidInterpreterError(f"the session's interpreter cannot be compiled: {error}") from None
 
 
-def _read(component: HeldFile, image: HeldFile) -> tuple[Cid, Units, Parts]:
+def _read(component: OwnedFile, image: OwnedFile) -> tuple[Cid, Units, Parts]:
     """Return the interpreter's name, the units to compile, and its parts."""
     source = os.pread(component.descriptor, os.fstat(component.descriptor).st_size, 0)
     try:
@@ -70,7 +70,7 @@ def _read(component: HeldFile, image: HeldFile) -> tuple[Cid, Units, Parts]:
             raise problems[0]
         with mmap.mmap(image.descriptor, 0, access=mmap.ACCESS_READ) as content:
             memory: Any = content  # it supports the interface of bytes
-            landmarks = find_landmarks(memory)
+            landmarks = find_interpreter_addresses(memory)
             name = Cid.of(b"".join((Cid.of(source).binary, Cid.of(memory).binary)))
             size = len(content)
     except (LocalError, ValueError, LookupError, UnknownDefinitionError) as error:

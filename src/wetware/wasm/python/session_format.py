@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, Final
 from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.errors import LocalError, WetwareError
 from wetware.wasm.limits import Limits
-from wetware.wasm.wasi2.file_tree import Saved
+from wetware.wasm.wasi2.file_tree import SavedFile
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -97,7 +97,7 @@ class Description:
     name: str
     memory: int
     pages: Sequence[PlacedPages]
-    files: Sequence[Saved]
+    files: Sequence[SavedFile]
     clock: int
     cpu_ns: int
     limits: Limits
@@ -131,12 +131,12 @@ def encode(description: Description) -> bytes:
     ).encode()
 
 
-def content_of(files: Iterable[Saved]) -> bytes:
+def content_of(files: Iterable[SavedFile]) -> bytes:
     """Return the concatenated content of the regular files."""
     return b"".join(each.content for each in files if isinstance(each.content, bytes))
 
 
-def _file(saved: Saved) -> list[object]:
+def _file(saved: SavedFile) -> list[object]:
     content = len(saved.content) if isinstance(saved.content, bytes) else saved.content
     return [saved.path, saved.inode, saved.modified, content]
 
@@ -209,7 +209,7 @@ def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPage
     return pages
 
 
-def _files(found: Any, modes: Any, content: bytes) -> list[Saved]:
+def _files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
     if len(found) > MAX_SAVED:
         raise ValueError("too many files")
     files, at = [], 0
@@ -222,14 +222,14 @@ def _files(found: Any, modes: Any, content: bytes) -> list[Saved]:
             size = _number(what, len(content) - at)
             inside, at = content[at : at + size], at + size
         mode = _number(modes[path], _MAX_MODE) if path in modes else None
-        files.append(Saved(path, _number(inode), _number(modified), inside, mode))
+        files.append(SavedFile(path, _number(inode), _number(modified), inside, mode))
     if at != len(content) or at > MAX_CONTENT:
         raise ValueError("the total size of the files is wrong or too large")
     _check_paths(files)
     return files
 
 
-def _check_paths(files: Iterable[Saved]) -> None:
+def _check_paths(files: Iterable[SavedFile]) -> None:
     """Raise `ValueError` if a path is duplicated, or has a regular file as a parent."""
     kinds: dict[str, bool] = {}
     for file in files:

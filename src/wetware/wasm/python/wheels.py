@@ -5,7 +5,7 @@ Invariants:
 1. No package code is run: a wheel is only unpacked. Files that would not be installed next to the modules
    (scripts, headers, data) are omitted.
 2. A wheel with native machine code is rejected, whether its name or its content reveals that. A WASI wheel
-   may have native modules, which are linked into an interpreter (`own_interpreter.py`), but no other
+   may have native modules, which are linked into an interpreter (`linked_interpreter.py`), but no other
    libraries.
 3. Two files with the same name must have the same content: neither is chosen silently.
 
@@ -60,7 +60,7 @@ _OMITTED_METADATA_FILES: Final = frozenset(
     {"RECORD", "RECORD.jws", "RECORD.p7s", "INSTALLER", "REQUESTED", "direct_url.json"}
 )
 _LIBRARY_SCHEMES: Final = ("purelib", "platlib")
-WHY: Final = (
+NATIVE_CODE_EXPLANATION: Final = (
     "programs run in a WebAssembly sandbox, which loads no code of this machine: take another version or "
     "package that is pure Python, or a wheel for WASI"
 )
@@ -132,7 +132,7 @@ def read_wheel(path: Path) -> Wheel:
     name, version, python, _, _ = _parts(path)
     tag = native_tag(path)
     if tag:
-        raise NativeCodeError(f"{name} {version} has native code (for {tag}): {WHY}")
+        raise NativeCodeError(f"{name} {version} has native code (for {tag}): {NATIVE_CODE_EXPLANATION}")
     if not any(each.startswith(("py3", "cp3")) for each in python.split(".")):
         raise BundleError(f"{name} {version} is for Python 2 ({path.name}); programs run in Python {PYTHON}")
     try:
@@ -154,7 +154,7 @@ def read_wheel(path: Path) -> Wheel:
     native = (inner for inner in sorted(files) if is_native(inner) and not is_library(inner, files[inner]))
     machine = next(native, None)
     if machine is not None:
-        raise NativeCodeError(f"{name} {version} has native code ({machine}): {WHY}")
+        raise NativeCodeError(f"{name} {version} has native code ({machine}): {NATIVE_CODE_EXPLANATION}")
     return Wheel(name, version, hashlib.sha256(content).hexdigest(), files)
 
 

@@ -177,7 +177,7 @@ class Writer:
             waker.call_on_loop(callback)
         return taken
 
-    def write_whole(self, waker: Waker, content: bytes) -> bool:
+    def write_all_or_nothing(self, waker: Waker, content: bytes) -> bool:
         """Write all bytes and return True, or write nothing and return False.
 
         If the result is False, the caller can call `write` to find out why.
@@ -191,7 +191,7 @@ class Writer:
             waker.call_on_loop(callback)
         return True
 
-    def write_over(self, waker: Waker, content: bytes) -> int | None:
+    def write_beyond_capacity(self, waker: Waker, content: bytes) -> int | None:
         """Like `write`, but accept all bytes if the buffer has any space. The caller must limit the size."""
         with self._lock:
             if self._refusing or self._ended:
@@ -409,7 +409,7 @@ class Channel:
         """The number of bytes buffered for the guest."""
         return self.reader.size
 
-    def on_room(self, call: Callable[[], None]) -> bool:
+    def on_space(self, call: Callable[[], None]) -> bool:
         """Schedule `call` for when the buffer is half empty. Return False if there is space now."""
         return self.reader.notify_on_space(call)
 

@@ -29,7 +29,7 @@ from wetware.wasm.wasi.abi import FILETYPE_REGULAR, FILETYPE_UNKNOWN
 if TYPE_CHECKING:
     from wetware.wasm.streams.waker import Waker
 
-__all__ = ["NULL", "Borrowed", "Capture", "FileOutput", "Output", "PipeOutput"]
+__all__ = ["NULL", "BorrowedOutput", "Capture", "FileOutput", "Output", "PipeOutput"]
 
 
 class Output(Protocol):
@@ -82,7 +82,7 @@ NULL: Final = _NullOutput()
 class Capture:
     """Retains the last `capacity` bytes of a stream for the program that spawned the process.
 
-    `read` consumes bytes, and `look` does not. `dropped` counts the bytes lost because they were not read in
+    `read` consumes bytes, and `peek` does not. `dropped` counts the bytes lost because they were not read in
     time.
     """
 
@@ -148,7 +148,7 @@ class Capture:
             self._start += limit
             return taken
 
-    async def look(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
+    async def peek(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
         """Return retained bytes from an offset on, without consuming them.
 
         Args:
@@ -244,7 +244,7 @@ class PipeOutput(Capture):
         return content
 
 
-class Borrowed:
+class BorrowedOutput:
     """A view of another process's output. Closing the view leaves that output open."""
 
     __slots__ = ("_output", "filetype")

@@ -29,7 +29,7 @@ from __future__ import annotations
 from typing import Final
 
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import WINDOW
+from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 
 __all__ = ["FILES", "REFUSED_DESCRIPTORS", "ROUTED", "modules"]
 
@@ -167,7 +167,7 @@ def _readdir(ours: str, theirs: str, arguments: str) -> str:
 
 LISTING_DATA: Final = 65536
 """The address of the entries in the trampolines' memory. Their total length is stored at address 0."""
-_LISTING_PAGES: Final = (1 + (1 << 20) // 65536, 1 + WINDOW // 65536)
+_LISTING_PAGES: Final = (1 + (1 << 20) // 65536, 1 + MAX_LISTING_BYTES // 65536)
 """The memory's initial page count, which is enough for most directories, and its maximum."""
 
 _LIST: Final = f"""

@@ -9,7 +9,7 @@ Invariants:
 2. A listing is dropped once it has been served to its end, and the oldest is dropped if all together exceed
    `MAX_CACHED_BYTES`. A guest that continues a dropped listing gets the directory's current entries from
    there on.
-3. A directory with more than `WINDOW` bytes of entries is read in chunks of that size.
+3. A directory with more than `MAX_LISTING_BYTES` bytes of entries is read in chunks of that size.
 
 An entry is a 24-byte header (the next entry's cookie, the inode, the name's length and the type) and the
 name.
@@ -21,19 +21,19 @@ import struct
 from collections.abc import Iterator
 from typing import Final
 
-__all__ = ["WINDOW", "Listing", "Listings", "entries"]
+__all__ = ["MAX_LISTING_BYTES", "Listing", "Listings", "entries"]
 
-WINDOW: Final = 16 * 1024 * 1024
+MAX_LISTING_BYTES: Final = 16 * 1024 * 1024
 """The maximum size of the entries that are read at once: about 400,000 files."""
-MAX_CACHED_BYTES: Final = 2 * WINDOW
-HEAD: Final = struct.Struct("<QQIBxxx")
+MAX_CACHED_BYTES: Final = 2 * MAX_LISTING_BYTES
+DIRENT_HEADER: Final = struct.Struct("<QQIBxxx")
 
 
 def entries(raw: bytes, at: int = 0) -> Iterator[tuple[int, int, int, int]]:
     """Yield the next cookie, the type, and the name's start and end for each complete directory entry."""
-    while at + HEAD.size <= len(raw):
-        following, _, length, kind = HEAD.unpack_from(raw, at)
-        begin = at + HEAD.size
+    while at + DIRENT_HEADER.size <= len(raw):
+        following, _, length, kind = DIRENT_HEADER.unpack_from(raw, at)
+        begin = at + DIRENT_HEADER.size
         at = begin + length
         if at > len(raw):
             return

@@ -94,7 +94,7 @@ def poll_oneoff(caller: Caller, pointer: int, events_pointer: int, count: int, d
     if subscriptions is None:  # the first attempt converts relative times to absolute ones
         # Even with a zero timeout: these callbacks may deliver the response to an earlier write.
         caller.run_loop_callbacks()
-        if caller.moves_to_loop():
+        if caller.should_move_to_loop():
             return None
         subscriptions = caller.waiting_for = _parse(caller, pointer, count)
     events = _events(caller, subscriptions)

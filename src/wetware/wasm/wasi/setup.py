@@ -85,7 +85,7 @@ class WasiSetup:
             if not directory.host.is_dir():
                 raise LocalError(f"{directory.host} no longer exists; grant another directory")
 
-    def number(self, pid: int, ppid: int) -> None:
+    def set_pid_arguments(self, pid: int, ppid: int) -> None:
         """Replace the first two arguments by the process's pid and its parent's pid."""
         self._argv[:2] = [str(pid).encode(), str(ppid).encode()]
 

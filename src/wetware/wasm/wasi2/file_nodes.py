@@ -18,11 +18,21 @@ from wetware.wasm.wasi2.file_types import FILETYPE_FIFO, UNLOCKED, Stat
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-__all__ = ["DEVICES", "OWN", "TIME_ZONES", "Node", "OpenFile", "Saved", "Space", "folder_of", "time_zones"]
+__all__ = [
+    "DEVICES",
+    "PROGRAM_SPACE",
+    "TIME_ZONES",
+    "Node",
+    "OpenFile",
+    "SavedFile",
+    "Space",
+    "folder_of",
+    "time_zones",
+]
 
 _DEVICE: Final = 1 << 40
 """The device number of all in-memory files. No real disk has this number."""
-MODIFIED: Final = 315_532_800 * 1_000_000_000
+PROGRAM_MTIME_NS: Final = 315_532_800 * 1_000_000_000
 """The modification time of all files that come with a program: 1980-01-01, as in zip archives."""
 _DEFAULT_MODES: Final = {
     abi.FILETYPE_REGULAR: 0o644,
@@ -33,7 +43,7 @@ _DEFAULT_MODES: Final = {
 }
 
 
-class Saved(NamedTuple):
+class SavedFile(NamedTuple):
     """A file in a snapshot.
 
     Attributes:
@@ -117,14 +127,14 @@ class Node:
         times = self.accessed, self.modified, self.changed
         return Stat((_DEVICE, self.inode, self.kind, self.names, self.size, *times, self.mode))
 
-    def saved(self, path: str) -> Saved:
+    def saved(self, path: str) -> SavedFile:
         """Return the node's entry in a snapshot."""
         is_link = self.kind == abi.FILETYPE_SYMBOLIC_LINK
         content = None if self.is_folder else self.content if is_link else bytes(self.content)
         mode = None if self.mode == _DEFAULT_MODES[self.kind] else self.mode
         if self.kind == FILETYPE_FIFO:
             mode = self.mode | stat.S_IFIFO
-        return Saved(path, self.inode, self.modified, content, mode)
+        return SavedFile(path, self.inode, self.modified, content, mode)
 
     def touch(self) -> None:
         """Record that the content was modified now."""
@@ -162,15 +172,17 @@ class OpenFile:
 def folder_of(files: Iterable[tuple[str, bytes]]) -> Node:
     """Build a folder from a program's files, given as (path, packed content)."""
     inode = 1 << 32
-    top = Node(OWN, inode, abi.FILETYPE_DIRECTORY, {}, MODIFIED)
+    top = Node(PROGRAM_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
     for path, packed in files:
         above = top
         *folders, name = path.split("/")
         for each in folders:
             inode += 1
-            above = above.content.setdefault(each, Node(OWN, inode, abi.FILETYPE_DIRECTORY, {}, MODIFIED))
+            above = above.content.setdefault(
+                each, Node(PROGRAM_SPACE, inode, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
+            )
         inode += 1
-        above.content[name] = node = Node(OWN, inode, abi.FILETYPE_REGULAR, b"", MODIFIED)
+        above.content[name] = node = Node(PROGRAM_SPACE, inode, abi.FILETYPE_REGULAR, b"", PROGRAM_MTIME_NS)
         node.packed = packed
     return top
 
@@ -179,10 +191,10 @@ def _devices() -> Node:
     """Build the folder `/dev`."""
     read: dict[str, Callable[[int], bytes]] = {"null": lambda _: b"", "zero": bytes, "urandom": os.urandom}
     devices = {
-        name: Node(SYSTEM, _DEVICE + number, abi.FILETYPE_CHARACTER_DEVICE, content, MODIFIED)
+        name: Node(SYSTEM_SPACE, _DEVICE + number, abi.FILETYPE_CHARACTER_DEVICE, content, PROGRAM_MTIME_NS)
         for number, (name, content) in enumerate(read.items(), 1)
     }
-    return Node(SYSTEM, _DEVICE, abi.FILETYPE_DIRECTORY, devices, MODIFIED)
+    return Node(SYSTEM_SPACE, _DEVICE, abi.FILETYPE_DIRECTORY, devices, PROGRAM_MTIME_NS)
 
 
 class _TimeZones(dict[str, Node]):
@@ -217,7 +229,7 @@ def _zones() -> Node:
     package = find_spec("tzdata")
     places = package.submodule_search_locations if package is not None else None
     roots = [*zoneinfo.TZPATH, *(f"{place}/zoneinfo" for place in places or ())]
-    top = Node(SYSTEM, _ZONES_INODE, abi.FILETYPE_DIRECTORY, {}, MODIFIED)
+    top = Node(SYSTEM_SPACE, _ZONES_INODE, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS)
     root = next((Path(root) for root in roots if Path(root, "Europe").is_dir()), None)
     if root is not None:
         with contextlib.suppress(OSError):
@@ -231,18 +243,22 @@ def _read_folder(path: Path, into: Node) -> None:
             continue
         inode = into.inode + len(into.content) + 1
         if entry.is_dir():
-            into.content[entry.name] = node = Node(SYSTEM, inode << 10, abi.FILETYPE_DIRECTORY, {}, MODIFIED)
+            into.content[entry.name] = node = Node(
+                SYSTEM_SPACE, inode << 10, abi.FILETYPE_DIRECTORY, {}, PROGRAM_MTIME_NS
+            )
             _read_folder(entry, node)
         else:
-            into.content[entry.name] = Node(SYSTEM, inode, abi.FILETYPE_REGULAR, entry.read_bytes(), MODIFIED)
+            into.content[entry.name] = Node(
+                SYSTEM_SPACE, inode, abi.FILETYPE_REGULAR, entry.read_bytes(), PROGRAM_MTIME_NS
+            )
 
 
 _ZONES_INODE: Final = 1 << 41
 _DUPLICATE_ZONE_FOLDERS: Final = frozenset({"posix", "right", "__pycache__"})
 """Folders in which systems duplicate the time zones."""
-OWN: Final = Space(writable=False)
+PROGRAM_SPACE: Final = Space(writable=False)
 """The space of the files that come with programs."""
-SYSTEM: Final = Space(writable=False)
+SYSTEM_SPACE: Final = Space(writable=False)
 """The space of devices and time zones."""
 DEVICES: Final = _devices()
 TIME_ZONES: Final = _TimeZones()
@@ -250,4 +266,4 @@ TIME_ZONES: Final = _TimeZones()
 
 def time_zones() -> Node:
     """Return a node for the folder `/usr/share/zoneinfo`."""
-    return Node(SYSTEM, _ZONES_INODE, abi.FILETYPE_DIRECTORY, TIME_ZONES, MODIFIED)
+    return Node(SYSTEM_SPACE, _ZONES_INODE, abi.FILETYPE_DIRECTORY, TIME_ZONES, PROGRAM_MTIME_NS)

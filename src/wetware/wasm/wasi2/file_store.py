@@ -11,7 +11,7 @@ Invariants:
 3. At most `limits.descriptors` are open at a time, including streams. Further opens are refused and counted,
    and are then reported as the cause of an abnormal exit.
 4. One call transfers at most `TRANSFER` bytes, which the store converts to or from text, or reads at most
-   `WINDOW` bytes of directory entries. Unused memory costs only address space.
+   `MAX_LISTING_BYTES` bytes of directory entries. Unused memory costs only address space.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import InternalError
 from wetware.wasm import capi
-from wetware.wasm.component.bytes_as_text import reader, writer
+from wetware.wasm.component.bytes_as_text import decoder_wat, encoder_wat
 from wetware.wasm.engine import Engine, wat_to_wasm
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import WINDOW
+from wetware.wasm.wasi.listing import MAX_LISTING_BYTES
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     ENOLCK,
@@ -63,7 +63,7 @@ _VECTOR: Final = _PATH2 + MAX_PATH
 _DATA: Final = 65536
 _TEXT: Final = _DATA + (1 << 20)
 """The address of content that is passed as text (`bytes_as_text.py`)."""
-_PAGES: Final = 1 + WINDOW // 65536
+_PAGES: Final = 1 + MAX_LISTING_BYTES // 65536
 
 _STAT: Final = struct.Struct("<QQBxxxxxxxQQQQQ")
 _STAT_REUSE_NS: Final = 1_000_000
@@ -110,7 +110,7 @@ def _wrappers() -> bytes:
 
 
 _TEXT_FUNCTIONS: Final = f"""
-    {writer("as_text", "$all", "$all")} {reader("as_bytes", "$all", "$all")}
+    {encoder_wat("as_text", "$all", "$all")} {decoder_wat("as_bytes", "$all", "$all")}
     (func $vector (param $length i32)
       (i32.store (i32.const {_VECTOR}) (i32.const {_DATA}))
       (i32.store (i32.const {_VECTOR + 4}) (local.get $length)))
@@ -323,17 +323,17 @@ class FileStore:
                 if self._inodes_verified or self._inode_matches_engine(fields, directory, lookup, path):
                     return self._cache_stat(Stat(fields), directory, lookup if quick.followed else None, path)
                 self._quick = None
-        return self._engines_stat_at(directory, lookup, path)
+        return self._stat_via_engine(directory, lookup, path)
 
     def _inode_matches_engine(self, fields: tuple[Any, ...], directory: int, lookup: int, path: str) -> bool:
         """Return whether the fast `stat` path reports the same inode number as the engine.
 
         The comparison is made only once.
         """
-        self._inodes_verified = self._engines_stat_at(directory, lookup, path).number == fields[1]
+        self._inodes_verified = self._stat_via_engine(directory, lookup, path).number == fields[1]
         return self._inodes_verified
 
-    def _engines_stat_at(self, directory: int, lookup: int, path: str) -> Stat:
+    def _stat_via_engine(self, directory: int, lookup: int, path: str) -> Stat:
         self._call("path_filestat_get", directory, lookup, *self._put_path(path), _OUT)
         return self._read_stat_result(directory, lookup, path)
 
@@ -471,9 +471,9 @@ class FileStore:
 
         Also return whether the entries reach the end of the directory.
         """
-        self._call("fd_readdir", descriptor, _DATA, WINDOW, cookie, _OUT)
+        self._call("fd_readdir", descriptor, _DATA, MAX_LISTING_BYTES, cookie, _OUT)
         raw = ctypes.string_at(self._base + _DATA, self._number())
-        return raw, len(raw) < WINDOW
+        return raw, len(raw) < MAX_LISTING_BYTES
 
     def set_times_at(
         self, directory: int, lookup: int, path: str, accessed: int, modified: int, flags: int

@@ -21,8 +21,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.wasm.component.bytes_as_text import bytes_of, text_of
 from wetware.wasm.wasi import abi
-from wetware.wasm.wasi.listing import HEAD
-from wetware.wasm.wasi2.file_nodes import Node, OpenFile, Saved, Space
+from wetware.wasm.wasi.listing import DIRENT_HEADER
+from wetware.wasm.wasi2.file_nodes import Node, OpenFile, SavedFile, Space
 from wetware.wasm.wasi2.file_types import (
     DEFAULT_UMASK,
     FILETYPE_FIFO,
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from wetware.wasm.wasi2.file_types import Stat
 
-__all__ = ["FileTree", "Saved"]
+__all__ = ["FileTree", "SavedFile"]
 
 ENTRY_BYTES: Final = 512
 """The memory charged for each directory entry, in addition to the file's content."""
@@ -129,9 +129,9 @@ class FileTree:
                     found[path] = bytes(node.content)
         return found
 
-    def saved(self) -> list[Saved]:
+    def saved(self) -> list[SavedFile]:
         """Return the content of all writable spaces for `restore`, with folders before their children."""
-        found: list[Saved] = []
+        found: list[SavedFile] = []
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             top = f"{place.strip('/')}/".lstrip("/")
             if writable:
@@ -141,7 +141,7 @@ class FileTree:
             node.saved(f"{_UNLINKED_PREFIX}{node.inode}") for node in nameless.values() if not node.is_folder
         ]
 
-    def restore(self, saved: Sequence[Saved]) -> None:
+    def restore(self, saved: Sequence[SavedFile]) -> None:
         """Recreate the files from `saved`, without marking them as changed. Raises `FileError`."""
         # Hard links share an inode. Earlier versions restored them as copies, which may differ by now.
         paths: dict[tuple[int, object], str] = {}
@@ -455,7 +455,7 @@ class FileTree:
         for number, (name, node) in enumerate(folder.content.items(), 1):
             if node.space is folder.space:
                 encoded = name.encode(errors="replace")
-                out.append(HEAD.pack(number, node.inode, len(encoded), node.kind) + encoded)
+                out.append(DIRENT_HEADER.pack(number, node.inode, len(encoded), node.kind) + encoded)
         return b"".join(out), True
 
     def change(self, name: str, directory: int, path: str) -> None:

@@ -32,7 +32,7 @@ from wetware.wasm.component.values import (
     flags,
     list_of,
     option,
-    own,
+    owned_resource,
     parameters,
     record,
     result,
@@ -40,7 +40,7 @@ from wetware.wasm.component.values import (
     tuple_of,
     u32,
     u64,
-    words,
+    u64_tuple,
 )
 from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2 import file_control
@@ -124,7 +124,9 @@ def _function_returning_words(
         except FileError as error:
             return 1, _ERROR_CODES.index(error.code), *rest
 
-    return ComponentFunction(checked, words(count), takes=parameters("resource", *parameters_), inline=True)
+    return ComponentFunction(
+        checked, u64_tuple(count), takes=parameters("resource", *parameters_), inline=True
+    )
 
 
 def _lookup(path_flags: Any) -> int:
@@ -390,7 +392,7 @@ _stat_record = record(
 _hash_record = record(lower=u64, upper=u64)
 
 PREOPENS: Final = {
-    "get-directories": ComponentFunction(_directories, list_of(tuple_of(own(DESCRIPTOR), text)))
+    "get-directories": ComponentFunction(_directories, list_of(tuple_of(owned_resource(DESCRIPTOR), text)))
 }
 _FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
     "ww-read": _function(_read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")),
@@ -403,9 +405,9 @@ _FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`compone
 TYPES: Final = {
     **_FAST_FUNCTIONS,
     "filesystem-error-code": ComponentFunction(_error_code, option(enumeration)),
-    "[method]descriptor.read-via-stream": _function(_read_via_stream, own(INPUT_STREAM)),
-    "[method]descriptor.write-via-stream": _function(_write_via_stream, own(OUTPUT_STREAM)),
-    "[method]descriptor.append-via-stream": _function(_append_via_stream, own(OUTPUT_STREAM)),
+    "[method]descriptor.read-via-stream": _function(_read_via_stream, owned_resource(INPUT_STREAM)),
+    "[method]descriptor.write-via-stream": _function(_write_via_stream, owned_resource(OUTPUT_STREAM)),
+    "[method]descriptor.append-via-stream": _function(_append_via_stream, owned_resource(OUTPUT_STREAM)),
     "[method]descriptor.advise": _function(_advise),
     "[method]descriptor.sync-data": _function(_sync_data),
     "[method]descriptor.get-flags": _function(_get_flags, flags),
@@ -414,14 +416,14 @@ TYPES: Final = {
     "[method]descriptor.set-times": _function(_set_times),
     "[method]descriptor.read": _function(_read, tuple_of(byte_list, boolean)),
     "[method]descriptor.write": _function(_write, u64),
-    "[method]descriptor.read-directory": _function(_read_directory, own(DIRECTORY_ENTRY_STREAM)),
+    "[method]descriptor.read-directory": _function(_read_directory, owned_resource(DIRECTORY_ENTRY_STREAM)),
     "[method]descriptor.sync": _function(_sync),
     "[method]descriptor.create-directory-at": _function(_change("path_create_directory")),
     "[method]descriptor.stat": _function(_stat, _stat_record),
     "[method]descriptor.stat-at": _function(_stat_at, _stat_record),
     "[method]descriptor.set-times-at": _function(_set_times_at),
     "[method]descriptor.link-at": _function(_link_at),
-    "[method]descriptor.open-at": _function(_open_at, own(DESCRIPTOR)),
+    "[method]descriptor.open-at": _function(_open_at, owned_resource(DESCRIPTOR)),
     "[method]descriptor.readlink-at": _function(_read_link_at, text),
     "[method]descriptor.remove-directory-at": _function(_change("path_remove_directory")),
     "[method]descriptor.rename-at": _function(_rename_at),

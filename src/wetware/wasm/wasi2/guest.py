@@ -27,7 +27,7 @@ from wetware.wasm.wasi2.io import MAX_READ, trap
 if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
 
-__all__ = ["FLAGS", "HOST", "REFUSED", "as_bytes", "asleep", "ready_events"]
+__all__ = ["FLAGS", "HOST", "REFUSED", "as_bytes", "must_sleep", "ready_events"]
 
 READABLE: Final = 1
 WRITABLE: Final = 2
@@ -91,7 +91,7 @@ def ready_events(caller: Caller, interest: int) -> int:
                 ready |= WRITABLE
         except OSError:
             ready |= WRITABLE
-    if interest & SOCKETS and caller.network is not None and caller.network.stirred(caller):
+    if interest & SOCKETS and caller.network is not None and caller.network.take_activity(caller):
         ready |= SOCKETS
     if interest & SOCKETS and (tree := caller.handles.tree) is not None and tree.pipes.stirred(caller):
         ready |= SOCKETS
@@ -100,7 +100,7 @@ def ready_events(caller: Caller, interest: int) -> int:
     return ready
 
 
-def asleep(caller: Caller, timeout: int | None) -> bool:
+def must_sleep(caller: Caller, timeout: int | None) -> bool:
     """Return whether the fiber must sleep. If so, it will be woken when the timeout expires."""
     if timeout == 0:
         return False
@@ -120,13 +120,13 @@ def asleep(caller: Caller, timeout: int | None) -> bool:
 
 def _wait(caller: Caller, interest: int, timeout: int | None) -> Any:
     ready = ready_events(caller, interest)
-    return BLOCKED if not ready and asleep(caller, timeout) else ready
+    return BLOCKED if not ready and must_sleep(caller, timeout) else ready
 
 
 def _exchange(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(CHANNEL)
-        if not (isinstance(output, Writer) and output.write_whole(caller, as_bytes(content))):
+        if not (isinstance(output, Writer) and output.write_all_or_nothing(caller, as_bytes(content))):
             return FLAGS[REFUSED]
         caller.run_loop_callbacks()
     return _finish_exchange(caller, content, interest, timeout)
@@ -143,7 +143,7 @@ def _finish_exchange(caller: Caller, _content: str, interest: int, timeout: int)
         ready = ready_events(caller, rest) if rest else 0
         if content is not None:
             ready |= READABLE
-    if not ready and asleep(caller, None if timeout < 0 else timeout):
+    if not ready and must_sleep(caller, None if timeout < 0 else timeout):
         return BLOCKED
     return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
 
@@ -201,7 +201,7 @@ def _module_bytecode(caller: Caller, path: str) -> Any:
 
 def _file_usage_flags(caller: Caller) -> int:
     handles = caller.handles
-    if not handles.given:
+    if not handles.ever_used:
         return 0
     kinds = {each.is_root if isinstance(each, Descriptor) else None for each in handles}
     return (

@@ -29,7 +29,7 @@ from wetware.wasm.component.values import (
     byte_list,
     encoded_text,
     list_of,
-    own,
+    owned_resource,
     parameters,
     result,
     text,
@@ -90,8 +90,8 @@ class _InputPollable:
     def ready(self, caller: Caller) -> bool:
         return self._stream.ready(caller)
 
-    def cut_off(self) -> None:
-        self._stream.cut_off()
+    def on_interrupted(self) -> None:
+        self._stream.on_interrupted()
 
 
 class _OutputPollable:
@@ -103,8 +103,8 @@ class _OutputPollable:
     def ready(self, caller: Caller) -> bool:
         return self._stream.ready(caller)
 
-    def cut_off(self) -> None:
-        self._stream.cut_off()
+    def on_interrupted(self) -> None:
+        self._stream.on_interrupted()
 
 
 def _wake_at_first_deadline(caller: Caller, pollables: list[Any]) -> None:
@@ -136,18 +136,18 @@ def _poll(caller: Caller, pollables: list[Pollable]) -> Any:
     return BLOCKED
 
 
-def _cut_block(pollable: Pollable) -> None:
-    getattr(pollable, "cut_off", bool)()
+def _interrupt_block(pollable: Pollable) -> None:
+    getattr(pollable, "on_interrupted", bool)()
 
 
-def _cut_poll(pollables: list[Pollable]) -> list[int]:
+def _interrupt_poll(pollables: list[Pollable]) -> list[int]:
     return [next((index for index, each in enumerate(pollables) if type(each) is Deadline), 0)]
 
 
 POLL: Final = {
     "[method]pollable.ready": ComponentFunction(_ready, boolean),
-    "[method]pollable.block": ComponentFunction(_block, cut=_cut_block),
-    "poll": ComponentFunction(_poll, list_of(u32), cut=_cut_poll),
+    "[method]pollable.block": ComponentFunction(_block, cut=_interrupt_block),
+    "poll": ComponentFunction(_poll, list_of(u32), cut=_interrupt_poll),
 }
 
 
@@ -158,7 +158,7 @@ def _debug_string(_caller: Caller, error: OSError) -> str:
 
 ERRORS: Final = {"[method]error.to-debug-string": ComponentFunction(_debug_string, text)}
 
-_stream_error = variant(last_operation_failed=own(ERROR), closed=None)
+_stream_error = variant(last_operation_failed=owned_resource(ERROR), closed=None)
 _CLOSED: Final = (False, ("closed", None))
 
 
@@ -189,7 +189,7 @@ class InputStream:
         if self._owned and self._source is not None:
             self._source.close()
 
-    def cut_off(self) -> None:
+    def on_interrupted(self) -> None:
         """Close the stream if it belongs to a socket, because a read was interrupted. stdin stays open."""
         self._failed = self._failed or self._owned
 
@@ -242,7 +242,7 @@ class OutputStream:
         if self._owned and self._output is not None:
             self._output.close()
 
-    def cut_off(self) -> None:
+    def on_interrupted(self) -> None:
         """Close the stream if it belongs to a socket, because a write was interrupted. stdout stays open."""
         self._failed = self._failed or self._owned
 
@@ -466,7 +466,7 @@ STREAMS: Final = {
     "[method]input-stream.blocking-read": ComponentFunction(_blocking_read, _bytes_or_error),
     "[method]input-stream.skip": ComponentFunction(_skip, _count_or_error),
     "[method]input-stream.blocking-skip": ComponentFunction(_blocking_skip, _count_or_error),
-    "[method]input-stream.subscribe": ComponentFunction(_readable, own(POLLABLE)),
+    "[method]input-stream.subscribe": ComponentFunction(_readable, owned_resource(POLLABLE)),
     "[method]output-stream.check-write": ComponentFunction(
         _check_write, _count_or_error, takes=parameters("resource"), inline=True
     ),
@@ -478,7 +478,7 @@ STREAMS: Final = {
     "[method]output-stream.blocking-flush": ComponentFunction(
         _blocking_flush, _done_or_error, takes=parameters("resource"), inline=True
     ),
-    "[method]output-stream.subscribe": ComponentFunction(_writable, own(POLLABLE)),
+    "[method]output-stream.subscribe": ComponentFunction(_writable, owned_resource(POLLABLE)),
     "[method]output-stream.write-zeroes": ComponentFunction(_write_zeroes, _done_or_error),
     "[method]output-stream.blocking-write-zeroes-and-flush": ComponentFunction(
         _zeroes_and_flush, _done_or_error, again=_blocking_flush

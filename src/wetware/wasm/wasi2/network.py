@@ -41,7 +41,7 @@ class Network(Protocol):
     def connect(self, address: str, port: int) -> Connecting:
         """Start connecting to an address, which may come from `lookup`."""
 
-    def stirred(self, waker: Waker) -> bool:
+    def take_activity(self, waker: Waker) -> bool:
         """Return whether any socket has had activity since the last call.
 
         If not, the process will be woken.

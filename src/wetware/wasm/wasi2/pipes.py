@@ -121,7 +121,7 @@ class PipeInput(InputStream):
     def drop(self) -> None:
         self._end.descriptor.drop()
 
-    def cut_off(self) -> None:
+    def on_interrupted(self) -> None:
         self._end.interrupted = True
 
     def ready(self, caller: Caller) -> bool:
@@ -159,7 +159,7 @@ class PipeOutput(OutputStream):
     def drop(self) -> None:
         self._end.descriptor.drop()
 
-    def cut_off(self) -> None:
+    def on_interrupted(self) -> None:
         self._end.interrupted = True
 
     def ready(self, caller: Caller) -> bool:

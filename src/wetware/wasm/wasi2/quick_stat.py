@@ -40,7 +40,7 @@ _MACHINES: Final = {"x86_64", "aarch64"}
 _O_PATH: Final = getattr(os, "O_PATH", 0)
 _RESOLVE_BENEATH: Final = 0x08
 _RESOLVE_NO_MAGICLINKS: Final = 0x02
-_HOW: Final = struct.Struct("=QQQ")
+_OPEN_HOW: Final = struct.Struct("=QQQ")
 
 _TYPES: Final = {
     stat.S_IFDIR: abi.FILETYPE_DIRECTORY,
@@ -68,8 +68,8 @@ class QuickStat:
         flags = _O_PATH | os.O_CLOEXEC
         # Without RESOLVE_BENEATH, `..` and symbolic links would lead out of the granted directory.
         resolve = _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS
-        self._follow = _HOW.pack(flags, 0, resolve)
-        self._link = _HOW.pack(flags | os.O_NOFOLLOW, 0, resolve)
+        self._follow = _OPEN_HOW.pack(flags, 0, resolve)
+        self._link = _OPEN_HOW.pack(flags | os.O_NOFOLLOW, 0, resolve)
         self._descriptors: list[int] = []
         self.followed = False
 
@@ -132,7 +132,7 @@ def open_beneath(directory: int, path: str, flags: int) -> int:
     """
     encoded = path.encode(errors="replace")
     if platform.machine() in _MACHINES:
-        how = _HOW.pack(flags | os.O_CLOEXEC, 0, _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS)
+        how = _OPEN_HOW.pack(flags | os.O_CLOEXEC, 0, _RESOLVE_BENEATH | _RESOLVE_NO_MAGICLINKS)
         opened: int = _syscall(_OPENAT2, directory, encoded, how, len(how))
         if opened >= 0:
             return opened

@@ -11,7 +11,7 @@ from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
 from wetware.wasm.component.values import parameters, text
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.wasi.abi import REQUESTS
-from wetware.wasm.wasi2.guest import FLAGS, REFUSED, as_bytes, asleep, ready_events
+from wetware.wasm.wasi2.guest import FLAGS, REFUSED, as_bytes, must_sleep, ready_events
 from wetware.wasm.wasi2.io import MAX_READ, trap
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
         if len(content) > MAX_WRITE_BYTES or not isinstance(output, Writer):
             raise trap("this process was not asked to serve, or writes too much at once")
         try:
-            if output.write_over(caller, as_bytes(content)) is None:
+            if output.write_beyond_capacity(caller, as_bytes(content)) is None:
                 return FLAGS[REFUSED]
         except OSError:  # the node has stopped serving, and will end this process
             pass
@@ -53,7 +53,7 @@ def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) ->
             ready |= WRITABLE if output.writable(caller) else 0
         except OSError:
             ready |= WRITABLE
-    if not ready and asleep(caller, None if timeout < 0 else timeout):
+    if not ready and must_sleep(caller, None if timeout < 0 else timeout):
         return BLOCKED
     return FLAGS[ready] + content.decode("latin-1") if content else FLAGS[ready]
 

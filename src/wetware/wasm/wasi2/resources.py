@@ -10,16 +10,16 @@ __all__ = [
     "ERROR",
     "INPUT_STREAM",
     "NETWORK",
-    "NEVER",
     "OUTPUT_STREAM",
     "POLLABLE",
     "RESOLVE_ADDRESS_STREAM",
     "TCP_SOCKET",
     "TERMINAL_INPUT",
     "TERMINAL_OUTPUT",
+    "UNOBTAINABLE",
 ]
 
-NEVER: Final = 0
+UNOBTAINABLE: Final = 0
 """The type of resources that a component can import, but never obtain."""
 POLLABLE: Final = 1
 ERROR: Final = 2

@@ -23,7 +23,7 @@ from wetware.wasm.component.values import (
     boolean,
     enumeration,
     option,
-    own,
+    owned_resource,
     record,
     result,
     tuple_of,
@@ -104,7 +104,7 @@ class _Socket:
         """Return True if `finish-connect` has a result, or if no connection attempt was started."""
         return self.connecting is None or self.connecting.ready(waker)
 
-    def cut_off(self) -> None:
+    def on_interrupted(self) -> None:
         """Abandon the connection attempt, because the process was interrupted while waiting."""
         self.given_up = True
 
@@ -123,7 +123,7 @@ class _Output:
         self._channel = channel
 
     def write(self, waker: Waker, content: bytes) -> int | None:
-        return self._channel.writer.write_over(waker, content)
+        return self._channel.writer.write_beyond_capacity(waker, content)
 
     def writable(self, waker: Waker) -> bool:
         return self._channel.writer.writable(waker)
@@ -315,7 +315,7 @@ def _backlog(caller: Caller, socket: _Socket, value: int) -> Any:
     return _ignore_option(caller, socket, value)
 
 
-def _always(value: Any) -> Any:
+def _constant_getter(value: Any) -> Any:
     return lambda _caller, _socket: (True, value)
 
 
@@ -332,15 +332,19 @@ _socket_address = variant(
 )
 _address_or_error = result(_socket_address, enumeration)
 
-INSTANCE_NETWORK: Final = {"instance-network": ComponentFunction(_network, own(NETWORK))}
-CREATE_TCP: Final = {"create-tcp-socket": ComponentFunction(_create, result(own(TCP_SOCKET), enumeration))}
+INSTANCE_NETWORK: Final = {"instance-network": ComponentFunction(_network, owned_resource(NETWORK))}
+CREATE_TCP: Final = {
+    "create-tcp-socket": ComponentFunction(_create, result(owned_resource(TCP_SOCKET), enumeration))
+}
 CREATE_UDP: Final = {"create-udp-socket": ComponentFunction(_refuse, _done)}
 LOOKUP: Final = {
-    "resolve-addresses": ComponentFunction(_resolve, result(own(RESOLVE_ADDRESS_STREAM), enumeration)),
+    "resolve-addresses": ComponentFunction(
+        _resolve, result(owned_resource(RESOLVE_ADDRESS_STREAM), enumeration)
+    ),
     "[method]resolve-address-stream.resolve-next-address": ComponentFunction(
         _next_address, result(option(variant(ipv4=_ipv4, ipv6=_ipv6)), enumeration)
     ),
-    "[method]resolve-address-stream.subscribe": ComponentFunction(_subscribe, own(POLLABLE)),
+    "[method]resolve-address-stream.subscribe": ComponentFunction(_subscribe, owned_resource(POLLABLE)),
 }
 TCP: Final = {
     f"[method]tcp-socket.{name}": function
@@ -349,7 +353,8 @@ TCP: Final = {
         "finish-bind": ComponentFunction(_finish_bind, _done),
         "start-connect": ComponentFunction(_start_connect, _done),
         "finish-connect": ComponentFunction(
-            _finish_connect, result(tuple_of(own(INPUT_STREAM), own(OUTPUT_STREAM)), enumeration)
+            _finish_connect,
+            result(tuple_of(owned_resource(INPUT_STREAM), owned_resource(OUTPUT_STREAM)), enumeration),
         ),
         "start-listen": ComponentFunction(_start_listen, _done),
         "finish-listen": ComponentFunction(_finish_listen, _done),
@@ -360,20 +365,20 @@ TCP: Final = {
         "remote-address": ComponentFunction(_remote_address, _address_or_error),
         "address-family": ComponentFunction(_family, enumeration),
         "shutdown": ComponentFunction(_shutdown, _done),
-        "subscribe": ComponentFunction(_subscribe, own(POLLABLE)),
+        "subscribe": ComponentFunction(_subscribe, owned_resource(POLLABLE)),
         "keep-alive-enabled": ComponentFunction(_get_keep_alive, _bool_or_error),
         "set-keep-alive-enabled": ComponentFunction(_set_keep_alive, _done),
-        "keep-alive-idle-time": ComponentFunction(_always(7200 * NANOSECONDS), _size),
+        "keep-alive-idle-time": ComponentFunction(_constant_getter(7200 * NANOSECONDS), _size),
         "set-keep-alive-idle-time": ComponentFunction(_ignore_option, _done),
-        "keep-alive-interval": ComponentFunction(_always(75 * NANOSECONDS), _size),
+        "keep-alive-interval": ComponentFunction(_constant_getter(75 * NANOSECONDS), _size),
         "set-keep-alive-interval": ComponentFunction(_ignore_option, _done),
-        "keep-alive-count": ComponentFunction(_always(9), _count),
+        "keep-alive-count": ComponentFunction(_constant_getter(9), _count),
         "set-keep-alive-count": ComponentFunction(_ignore_option, _done),
-        "hop-limit": ComponentFunction(_always(64), _short),
+        "hop-limit": ComponentFunction(_constant_getter(64), _short),
         "set-hop-limit": ComponentFunction(_ignore_option, _done),
-        "receive-buffer-size": ComponentFunction(_always(BUFFER), _size),
+        "receive-buffer-size": ComponentFunction(_constant_getter(BUFFER), _size),
         "set-receive-buffer-size": ComponentFunction(_ignore_option, _done),
-        "send-buffer-size": ComponentFunction(_always(BUFFER), _size),
+        "send-buffer-size": ComponentFunction(_constant_getter(BUFFER), _size),
         "set-send-buffer-size": ComponentFunction(_ignore_option, _done),
     }.items()
 }

@@ -45,7 +45,7 @@ def _park(caller: Caller, address: int, deadline: int, is_wall_clock: bool) -> A
         caller.waiting_for = [(0, 0, min(deadline + offset, FAR_FUTURE_NS))]
     threads.park(address)
     _set_deadline(caller, threads.current)
-    if caller.interrupted():  # nothing else would wake the fiber: the request has already arrived
+    if caller.interrupt_if_requested():  # nothing else would wake the fiber: the request has already arrived
         caller.wake_at(time.monotonic_ns() + INTERRUPT_RETRY_NS)
     return BLOCKED
 
@@ -57,7 +57,7 @@ def _finish_park(caller: Caller, *_arguments: int) -> Any:
         return True
     timed_out = _set_deadline(caller, thread)
     # CPython runs its signal handlers after a spurious wakeup.
-    if timed_out or caller.interrupted():
+    if timed_out or caller.interrupt_if_requested():
         threads.stop_parking(thread)
         return not timed_out
     return BLOCKED

@@ -30,10 +30,15 @@ class AccountNode:
 
     def __init__(self, session: RemoteNode, store: SessionStore, account: str) -> None:
         # An account can write any CID into its records: it must resume only its own sessions.
-        store = store.of(account, None)
+        store = store.for_account(account, None)
         self._session = session
         self._store = store
-        self.find, self.rest, self.taken, self.keep = store.find, store.rest, store.taken, store.keep
+        self.find, self.rest, self.taken, self.keep = (
+            store.find,
+            store.capture_when_idle,
+            store.snapshot_from_capture,
+            store.keep,
+        )
 
     @property
     def sessions(self) -> AccountNode:

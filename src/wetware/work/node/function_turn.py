@@ -61,7 +61,7 @@ from wetware.work.trace_links import task_span
 if TYPE_CHECKING:
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.session_store import SessionStore
-    from wetware.sandbox.tracing import Traced
+    from wetware.sandbox.tracing import TracedSpan
     from wetware.services.blobs.core.blob_cid import BlobCid
     from wetware.work.node.function_runner import FunctionRunner
     from wetware.work.node.names import AccountSession
@@ -108,7 +108,7 @@ class Session(Interpreter):
 
         Raises the errors of `save`.
         """
-        return await sessions.offer(await self._take_state(), account, previous)
+        return await sessions.offer(await self._capture_state(), account, previous)
 
     def sleep_location(self) -> str:
         """Return the line of the function's latest long `time.sleep`; empty if there was none."""
@@ -136,7 +136,7 @@ class FunctionTurn:
         self._definition = FunctionDefinition()
         self._state = State()
         self._runs = AttemptHistory()
-        self._traced: Traced | None = None
+        self._traced: TracedSpan | None = None
         self._attempts_key = str(place._replace(kind=ATTEMPTS_PREFIX))
         self._last_wait = task.waits
         self._cancel_deadline = math.inf  # finite once the cancellation was delivered

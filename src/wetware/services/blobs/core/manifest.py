@@ -8,7 +8,7 @@ Invariants:
 1. The paths of a parsed manifest are safe to write to disk. They are relative and stay inside the blob's
    directory, and none occurs twice, or as both a file and a directory.
 2. The same files always give the same manifest: entries are sorted, and every piece except a file's last one
-   has `PIECE` bytes.
+   has `PIECE_BYTES` bytes.
 3. Sizes and counts are checked before memory is allocated for them.
 4. Identical files share one `Content`.
 
@@ -36,7 +36,7 @@ __all__ = [
     "MAX_BATCH_BYTES",
     "MAX_FILES",
     "MAX_SIZE",
-    "PIECE",
+    "PIECE_BYTES",
     "Content",
     "Entry",
     "InvalidManifestError",
@@ -44,7 +44,7 @@ __all__ = [
     "Piece",
 ]
 
-PIECE: Final = 256 << 10
+PIECE_BYTES: Final = 256 << 10
 """The size of a piece in bytes.
 
 It fits in a CPU cache; larger pieces cost twice as much to hash and write.
@@ -54,7 +54,7 @@ MAX_BATCH_BYTES: Final = 1 << 20
 MAX_FILES: Final = 100_000
 MAX_PIECES: Final = 1 << 19
 """The maximum number of pieces in a blob: 128 GiB of data, with a 16 MiB manifest."""
-MAX_SIZE: Final = MAX_PIECES * PIECE
+MAX_SIZE: Final = MAX_PIECES * PIECE_BYTES
 MAX_MANIFEST_BYTES: Final = 48 << 20
 """The maximum size of a manifest, which is sent as one message."""
 MAX_PATH: Final = 4000
@@ -158,7 +158,9 @@ class Manifest:
         if directory:
             _check_paths(self.entries)
         for entry in self.entries:
-            if len(entry.pieces) != -(-entry.size // PIECE) * DIGEST_SIZE or (entry.directory and entry.size):
+            if len(entry.pieces) != -(-entry.size // PIECE_BYTES) * DIGEST_SIZE or (
+                entry.directory and entry.size
+            ):
                 raise InvalidManifestError(f"the chunk count of {entry.path[:60]!r} does not match its size")
         self._starts = [0, *accumulate(len(entry.pieces) // DIGEST_SIZE for entry in self.entries)]
         self.count = self._starts[-1]
@@ -185,9 +187,10 @@ class Manifest:
             raise InvalidManifestError("invalid blob manifest: wrong length")
         try:
             root = MessageReader([bytes(content)]).root(Written)
-            if root.piece_size != PIECE:
+            if root.piece_size != PIECE_BYTES:
                 raise InvalidManifestError(
-                    f"the blob has chunks of {root.piece_size} bytes, but this version supports only {PIECE}"
+                    f"the blob has chunks of {root.piece_size} bytes, "
+                    f"but this version supports only {PIECE_BYTES}"
                 )
             if len(root.entries) > MAX_FILES:
                 raise LimitError(
@@ -207,7 +210,7 @@ class Manifest:
         """Return the canonical encoding, whose hash is the blob's CID."""
         if not self._encoded:
             entries: Any = [entry._asdict() for entry in self.entries]
-            written = Written.new(piece_size=PIECE, directory=self.directory, entries=entries)
+            written = Written.new(piece_size=PIECE_BYTES, directory=self.directory, entries=entries)
             self._encoded = canonical(written)
         return self._encoded
 
@@ -232,8 +235,8 @@ class Manifest:
         """Return the location of a piece."""
         found = bisect_right(self._starts, number) - 1
         inside = number - self._starts[found]
-        offset = inside * PIECE
-        return Piece(found, inside, offset, min(PIECE, self.entries[found].size - offset))
+        offset = inside * PIECE_BYTES
+        return Piece(found, inside, offset, min(PIECE_BYTES, self.entries[found].size - offset))
 
     def pieces_of(self, entry: int) -> range:
         """Return the indexes of a file's pieces."""
@@ -246,14 +249,14 @@ class Manifest:
             while number >= self._starts[entry + 1]:
                 entry += 1
             inside = number - self._starts[entry]
-            offset = inside * PIECE
-            yield Piece(entry, inside, offset, min(PIECE, self.entries[entry].size - offset))
+            offset = inside * PIECE_BYTES
+            yield Piece(entry, inside, offset, min(PIECE_BYTES, self.entries[entry].size - offset))
 
     def sizes(self) -> Iterator[int]:
         """Yield the size of each piece."""
         for entry in self.entries:
-            whole, rest = divmod(entry.size, PIECE)
-            yield from (PIECE for _ in range(whole))
+            whole, rest = divmod(entry.size, PIECE_BYTES)
+            yield from (PIECE_BYTES for _ in range(whole))
             if rest:
                 yield rest
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["note"]
+__all__ = ["record_permanent_objects"]
 
 _TRANSIENT_TYPES: Final = frozenset(
     (GeneratorType, CoroutineType, AsyncGeneratorType, FrameType, TracebackType)
@@ -30,7 +30,7 @@ _permanent_objects: Final[list[object]] = []
 _encoded_lists: Final[list[bytes]] = []
 
 
-def note() -> None:
+def record_permanent_objects() -> None:
     """Record all current objects and keep them alive, so that the host can make them immortal."""
     found = {id(each): each for each in gc.get_objects() if type(each) not in _TRANSIENT_TYPES}
     for each in gc.get_referents(*found.values()):

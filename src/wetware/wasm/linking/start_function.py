@@ -16,9 +16,9 @@ from wetware.wasm.loading.instructions import GrowthFinder
 if TYPE_CHECKING:
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["BEGIN", "begin_without_clearing"]
+__all__ = ["START_EXPORT", "export_start_without_zeroing"]
 
-BEGIN: Final = "ww:begin"
+START_EXPORT: Final = "ww:begin"
 """The export by which the start function is called."""
 _CALL, _DROP, _NOP = 0x10, b"\x1a", b"\x01"
 _CONSTANTS: Final = frozenset((0x41, 0x42))
@@ -26,21 +26,21 @@ _STORES: Final = frozenset(range(0x36, 0x3F))
 _FILL: Final = b"\xfc\x0b"
 
 
-def begin_without_clearing(library: SharedLibrary) -> None:
+def export_start_without_zeroing(library: SharedLibrary) -> None:
     """Turn a library's start function into an export, and remove the code in it that zeroes memory.
 
     Raises `UnlinkableError`.
     """
     if library.start is not None:
         _remove_zeroing(library, library.start, set())
-        library.exports[BEGIN] = FUNCTION, library.start
+        library.exports[START_EXPORT] = FUNCTION, library.start
         library.start = None
 
 
 def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) -> None:
     own = function - len(library.imported(FUNCTION))
     if not 0 <= own < len(library.bodies):
-        raise library.unlinkable("its start code calls a function that it does not define")
+        raise library.unlinkable_error("its start code calls a function that it does not define")
     if function in changed:
         return
     changed.add(function)
@@ -61,7 +61,7 @@ def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) ->
             body[start : cursor.pos] = _DROP * 3 + _NOP * (size - 3)
         elif code in _STORES:
             if constant != 0:
-                raise library.unlinkable("its start function writes non-zero data to memory")
+                raise library.unlinkable_error("its start function writes non-zero data to memory")
             body[start : cursor.pos] = _DROP * 2 + _NOP * (size - 2)
         constant = Cursor(content, start + 1, cursor.pos).signed(64) if code in _CONSTANTS else None
     library.bodies[own] = bytes(body)

@@ -19,21 +19,21 @@ from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError, WetwareError
 from wetware.sandbox.interpreter import NEW_SESSION_ARGUMENTS, Interpreter, expiry
-from wetware.sandbox.snapshots.kept_sessions import NoSessionError
+from wetware.sandbox.snapshots.session_index import NoSessionError
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
     from wetware.sandbox.run import RunSpec, Spawner
-    from wetware.sandbox.snapshots.kept_sessions import SessionLock
     from wetware.sandbox.snapshots.saved import SavedSession, Start
+    from wetware.sandbox.snapshots.session_index import SessionLock
     from wetware.sandbox.snapshots.session_store import SessionStore
 
-__all__ = ["KeptInterpreter", "interpreter"]
+__all__ = ["NamedInterpreter", "interpreter"]
 
 _log = logging.getLogger(__name__)
 
 
-class KeptInterpreter(Interpreter):
+class NamedInterpreter(Interpreter):
     """An interpreter whose session is saved under a name.
 
     Args:
@@ -66,7 +66,7 @@ class KeptInterpreter(Interpreter):
         return sessions
 
     async def _begin(self) -> None:
-        kept = await self._sessions.kept()
+        kept = await self._sessions.index()
         if self._session_lock is None:
             self._session_lock = await asyncio.to_thread(kept.lock, self._name)
         try:
@@ -123,7 +123,7 @@ class KeptInterpreter(Interpreter):
     async def _save_under_name(self) -> None:
         """Save the session. The caller must hold the lock."""
         sessions = self._sessions
-        taken = await sessions.taken(await self._capture_process(), self._limits)
+        taken = await sessions.snapshot_from_capture(await self._capture_process(), self._limits)
         await sessions.keep(taken, self._name, expires=expiry(self._expires))
 
     async def close(self) -> None:
@@ -155,4 +155,4 @@ def interpreter(
         return Interpreter(node, idle, spec, start)
     if start is not None:
         raise LocalError("a named session resumes from its own state: pass `start` or `keep`, not both")
-    return KeptInterpreter(node, idle, spec, keep, expires)
+    return NamedInterpreter(node, idle, spec, keep, expires)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-__all__ = ["ADAPTED", "ADAPTED_STANDARD"]
+__all__ = ["ADAPTED_STANDARD", "MODULE_PATCHES"]
 
 
 def _run_synchronously(module: ModuleType) -> None:
@@ -52,7 +52,7 @@ def _run_on_join(name: str) -> Callable[[ModuleType], None]:
     return adapt
 
 
-def _without_monitor(module: ModuleType) -> None:
+def _disable_tqdm_monitor(module: ModuleType) -> None:
     """Disable tqdm's monitor thread: it never ends, and would prevent saving the session."""
     module.tqdm.monitor_interval = 0
 
@@ -72,7 +72,7 @@ def _capture_in_python(module: ModuleType) -> None:
     vars(module).update(FDCapture=module.SysCapture, FDCaptureBinary=module.SysCaptureBinary)
 
 
-def _without_fault_handler(module: ModuleType) -> None:
+def _disable_fault_handler(module: ModuleType) -> None:
     """Disable pytest's fault handler, which duplicates standard error. A guest receives no signals."""
     for hook in ("configure", "unconfigure", "enter_pdb", "exception_interact"):
         vars(module).pop(f"pytest_{hook}", None)
@@ -99,10 +99,10 @@ ADAPTED_STANDARD: Final = {
 }
 """The patch for each module of the standard library, by name."""
 
-ADAPTED: Final = {
-    **figures.ADAPTED,
+MODULE_PATCHES: Final = {
+    **figures.MODULE_PATCHES,
     "_pytest.capture": _capture_in_python,
-    "_pytest.faulthandler": _without_fault_handler,
+    "_pytest.faulthandler": _disable_fault_handler,
     "altair": _show_altair,
     "anyio._backends._asyncio": _run_synchronously,
     "numpy": warn_of_32_bit_numpy,
@@ -110,6 +110,6 @@ ADAPTED: Final = {
     "plotly.io._renderers": _show_plotly,
     "rich.live": _run_on_join("_RefreshThread"),
     "rich.progress": _run_on_join("_TrackThread"),
-    "tqdm.std": _without_monitor,
+    "tqdm.std": _disable_tqdm_monitor,
 }
 """The patch for each module, by name."""

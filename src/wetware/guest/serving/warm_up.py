@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import host
 from wetware.guest.serving.server import serve
-from wetware.serving.wire.records import PART, REQUEST, STOP, to_program
+from wetware.serving.wire.records import BODY_CHUNK, REQUEST, STOP, encode_record
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["rehearse"]
+__all__ = ["warm_up"]
 
 WARM_UP_ROUNDS: Final = 4
 REQUESTS: Final = 40
@@ -37,13 +37,13 @@ def _requests() -> Iterator[bytes]:
     for number in range(REQUESTS):
         more = number % 8 == 0
         begun = (REQUEST, number, "GET", "/", b"/", b"", "1.1", headers, client, server, "http", b"", more)
-        yield to_program(begun)
+        yield encode_record(begun)
         if more:
-            yield to_program((PART, number, b"", False))
-    yield to_program((STOP,))
+            yield encode_record((BODY_CHUNK, number, b"", False))
+    yield encode_record((STOP,))
 
 
-def rehearse() -> None:
+def warm_up() -> None:
     """Serve the warm-up requests from a fake host, because there is no real one at build time."""
     real = host.serve
     try:

@@ -1,4 +1,4 @@
-"""Drains the output that a guest buffers in its memory (`loading/gathering.py`, `guest/runner/output.py`).
+"""Drains the output buffer in a guest's memory (`loading/output_buffering.py`, `guest/runner/output.py`).
 
 Invariants:
 
@@ -19,7 +19,7 @@ import contextlib
 import ctypes
 from typing import TYPE_CHECKING, Any, Protocol
 
-from wetware.wasm.loading.gathering import ALLOWED, BUFFER_BYTES, CONTENT, STREAM
+from wetware.wasm.loading.output_buffering import ALLOWED_OFFSET, BUFFER_BYTES, CONTENT_OFFSET, STREAM_OFFSET
 
 if TYPE_CHECKING:
     import threading
@@ -27,10 +27,10 @@ if TYPE_CHECKING:
     from wetware.wasm.caller import Caller
     from wetware.wasm.streams.outputs import Output
 
-__all__ = ["BufferedGuestOutput", "Watch"]
+__all__ = ["BufferedGuestOutput", "OutputWatcher"]
 
 
-class Watch(Protocol):
+class OutputWatcher(Protocol):
     """Flushes the buffered output of a process that is never preempted (`isolation/guest_watch.py`)."""
 
     lock: threading.Lock
@@ -65,10 +65,10 @@ class BufferedGuestOutput:
         "lost",
     )
 
-    def __init__(self, caller: Caller, address: int, watch: Watch | None = None) -> None:
+    def __init__(self, caller: Caller, address: int, watch: OutputWatcher | None = None) -> None:
         self._caller = caller
         self._address = address
-        self._header = (ctypes.c_uint32 * (CONTENT // 4)).from_address(address)
+        self._header = (ctypes.c_uint32 * (CONTENT_OFFSET // 4)).from_address(address)
         self._watch = watch
         self._lock: contextlib.AbstractContextManager[Any] = contextlib.nullcontext()
         if watch is not None:
@@ -82,18 +82,18 @@ class BufferedGuestOutput:
     def allow(self, descriptor: int, output: Output) -> None:
         """Allow the guest to buffer further writes to a stream. Call this after the host accepts a write."""
         if hasattr(output, "add") and self.lost is None and self._is_below_limit():
-            self._header[ALLOWED // 4] = 1 << descriptor
+            self._header[ALLOWED_OFFSET // 4] = 1 << descriptor
             if self._watch is not None:
                 self._watch.start_watching(self)
 
     def stop(self) -> None:
         """Flush and stop buffering, because the guest is making another host call."""
         self.flush()
-        self.forbid()
+        self.disable_buffering()
 
-    def forbid(self) -> None:
+    def disable_buffering(self) -> None:
         """Stop buffering until the host accepts another write."""
-        self._header[ALLOWED // 4] = 0
+        self._header[ALLOWED_OFFSET // 4] = 0
 
     def flush(self) -> None:
         """Write the buffered output, and empty the buffer. The process must be in a host call."""
@@ -124,7 +124,7 @@ class BufferedGuestOutput:
             self._closed = True
 
     # --- called by the watch ---
-    def show(self, *, last: bool = False) -> bool:
+    def poll_output(self, *, last: bool = False) -> bool:
         """Flush the buffer if it has not grown since the last call.
 
         Return True if the buffer was flushed or its size has changed. With `last`, the guest also stops
@@ -134,7 +134,7 @@ class BufferedGuestOutput:
             if self._closed:
                 return False
             if last:
-                self.forbid()
+                self.disable_buffering()
             size, seen = min(self._header[0], BUFFER_BYTES), self._last_seen_bytes
             self._last_seen_bytes = size
             if size == seen and size > self._flushed_bytes:
@@ -145,14 +145,14 @@ class BufferedGuestOutput:
 
     def _write(self, size: int) -> None:
         header, begin = self._header, self._flushed_bytes
-        output: Any = self._caller.outputs.get(header[STREAM // 4])
+        output: Any = self._caller.outputs.get(header[STREAM_OFFSET // 4])
         if size <= begin or not hasattr(output, "add"):
             return
         self._caller.output_used += size - begin
         try:
-            output.add(ctypes.string_at(self._address + CONTENT + begin, size - begin))
+            output.add(ctypes.string_at(self._address + CONTENT_OFFSET + begin, size - begin))
             if not (output.writable(self._caller) and self._is_below_limit()):
-                self.forbid()
+                self.disable_buffering()
         except OSError as error:
             self.lost = error
-            self.forbid()
+            self.disable_buffering()

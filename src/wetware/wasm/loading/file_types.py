@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
-__all__ = ["HEAD", "may_be_python", "what_instead"]
+__all__ = ["SNIFF_BYTES", "describe_file_type", "may_be_python"]
 
-HEAD: Final = 4096
+SNIFF_BYTES: Final = 4096
 """The number of leading bytes that are examined."""
 
 _NATIVE_ADVICE: Final = "compile it with a target such as wasm32-wasi"
@@ -39,7 +39,7 @@ _TEXTS: Final = (
 )
 
 
-def what_instead(head: bytes) -> str | None:
+def describe_file_type(head: bytes) -> str | None:
     """Describe a non-WebAssembly file from its first bytes, with advice. Return None if it is unknown."""
     for magic, what in _MAGICS:
         if head.startswith(magic):
@@ -60,4 +60,4 @@ def what_instead(head: bytes) -> str | None:
 
 def may_be_python(head: bytes) -> bool:
     """Return whether a file that starts with these bytes could be a Python program."""
-    return what_instead(head) in {_PYTHON, _TEXT}
+    return describe_file_type(head) in {_PYTHON, _TEXT}

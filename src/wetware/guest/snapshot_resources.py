@@ -5,9 +5,10 @@ none of them, and would trap on first use.
 
 Invariants:
 
-1. `note` records what is open without changing anything, so the original process can continue.
-2. `take_over` runs in the resumed process before anything else. It reopens in-memory files with the same
-   descriptors, offsets and locks, and pipes with their unread bytes.
+1. `record_open_resources` records what is open without changing anything, so the original process can
+   continue.
+2. `restore_resources` runs in the resumed process before anything else. It reopens in-memory files with the
+   same descriptors, offsets and locks, and pipes with their unread bytes.
 3. Connections and files in granted directories cannot be restored. Using one raises an error that names it.
 4. The number of a lost file stays reserved until its owner closes it. Native code would otherwise write to
    the next file that is opened.
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
 
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["note", "take_over"]
+__all__ = ["record_open_resources", "restore_resources"]
 
 _MAX_DESCRIPTORS: Final = 1100
 """An upper bound on a process's file descriptors (`wasm/wasi2/file_tree.py`)."""
@@ -66,7 +67,7 @@ _lost_files: Final[set[int]] = set()
 """The descriptors of lost files, including those that are still reserved from an earlier snapshot."""
 
 
-def note() -> Collection[str]:
+def record_open_resources() -> Collection[str]:
     """Record the open files before a snapshot. Return the names of resources that cannot be restored."""
     _files.clear()
     _lost.clear()
@@ -100,7 +101,7 @@ def note() -> Collection[str]:
     return _lost.values()
 
 
-def take_over(loop: GuestLoop | None) -> None:
+def restore_resources(loop: GuestLoop | None) -> None:
     """Reopen the resources that were open at the snapshot. Any that cannot be reopened fail when used."""
     host.disown()
     forget_host("this session was resumed in another process")
@@ -230,7 +231,7 @@ def _invalidate(lost: dict[int, str], objects: list[Any], loop: GuestLoop | None
             if isinstance(each, module.socket) and each.fileno() in lost:
                 _invalidate_socket(module, each)
     if loop is not None:
-        loop.lose(lost)
+        loop.invalidate_descriptors(lost)
 
 
 def _invalidate_socket(module: Any, connection: Any) -> None:

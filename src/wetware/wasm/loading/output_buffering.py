@@ -4,7 +4,7 @@
     (func $gather …)  ;; replaces every call of `fd_write`
 
 The added function copies the bytes into a separate memory. The host drains it at the next host call, at the
-end of a time slice, and at exit (`wasm/gathered_output.py`). Only streams that the host allows are buffered;
+end of a time slice, and at exit (`wasm/buffered_output.py`). Only streams that the host allows are buffered;
 other writes call `fd_write` as before. The memory is empty, and costs nothing, until the host grows it.
 
 Invariants:
@@ -33,22 +33,30 @@ if TYPE_CHECKING:
 
     from wetware.wasm.loading.module import ModuleInfo
 
-__all__ = ["ALLOWED", "BUFFER_BYTES", "CONTENT", "OUTPUT_BUFFERING_VERSION", "STREAM", "WRITTEN", "gather"]
+__all__ = [
+    "ALLOWED_OFFSET",
+    "BUFFER_BYTES",
+    "BUFFER_MEMORY_EXPORT",
+    "CONTENT_OFFSET",
+    "OUTPUT_BUFFERING_VERSION",
+    "STREAM_OFFSET",
+    "add_output_buffering",
+]
 
 OUTPUT_BUFFERING_VERSION: Final = "gathered-writes-2"
 """The version of this rewrite, for the cache keys of compiled code."""
-WRITTEN: Final = "ww:written"
+BUFFER_MEMORY_EXPORT: Final = "ww:written"
 """The export name of the buffer memory.
 
 Its header has the byte count, a bit mask of the streams that may be buffered, and the current stream.
 """
-ALLOWED: Final = 4
-STREAM: Final = 8
-CONTENT: Final = 64
+ALLOWED_OFFSET: Final = 4
+STREAM_OFFSET: Final = 8
+CONTENT_OFFSET: Final = 64
 
 _MAX_BUFFERED_WRITE_BYTES: Final = 4096
 """The size of the longest write that is buffered."""
-BUFFER_BYTES: Final = 16384 - CONTENT
+BUFFER_BYTES: Final = 16384 - CONTENT_OFFSET
 """The buffer's capacity in bytes. A process may use this much in addition to its own memory."""
 _TYPES, _FUNCTIONS, _MEMORIES, _EXPORTS, _CODE = 1, 3, 5, 7, 10
 _SIGNATURE: Final = "(param i32 i32 i32 i32) (result i32)"
@@ -61,10 +69,10 @@ _WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
       (br_if $directly (i32.gt_u (local.get 0) (i32.const 2)))
       (br_if $directly (i32.eqz (memory.size $written)))
       (br_if $directly (i32.eqz (i32.and (i32.const 1) (i32.shr_u
-        (i32.load $written offset={ALLOWED} (i32.const 0)) (local.get 0)))))
+        (i32.load $written offset={ALLOWED_OFFSET} (i32.const 0)) (local.get 0)))))
       (local.set $used (i32.load $written (i32.const 0)))
       (br_if $directly (i32.and (i32.ne (local.get $used) (i32.const 0))
-        (i32.ne (i32.load $written offset={STREAM} (i32.const 0)) (local.get 0))))
+        (i32.ne (i32.load $written offset={STREAM_OFFSET} (i32.const 0)) (local.get 0))))
       (local.set $size (i64.shl (i64.extend_i32_u (memory.size $guest)) (i64.const 16)))
       (br_if $directly (i64.gt_u (i64.add (i64.extend_i32_u (local.get 1)) (i64.const 8)) (local.get $size)))
       (br_if $directly (i64.gt_u (i64.add (i64.extend_i32_u (local.get 3)) (i64.const 4)) (local.get $size)))
@@ -73,10 +81,10 @@ _WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
       (br_if $directly (i32.gt_u (i32.add (local.get $used) (local.get $length)) (i32.const {BUFFER_BYTES})))
       (br_if $directly (i64.gt_u (i64.add (i64.extend_i32_u (i32.load $guest (local.get 1)))
         (i64.extend_i32_u (local.get $length))) (local.get $size)))
-      (memory.copy $written $guest (i32.add (i32.const {CONTENT}) (local.get $used))
+      (memory.copy $written $guest (i32.add (i32.const {CONTENT_OFFSET}) (local.get $used))
         (i32.load $guest (local.get 1)) (local.get $length))
       (br_if $directly (i32.ne (i32.load $written (i32.const 0)) (local.get $used)))
-      (i32.store $written offset={STREAM} (i32.const 0) (local.get 0))
+      (i32.store $written offset={STREAM_OFFSET} (i32.const 0) (local.get 0))
       (i32.store $written (i32.const 0) (i32.add (local.get $used) (local.get $length)))
       (i32.store $guest (local.get 3) (local.get $length))
       (return (i32.const 0)))
@@ -102,7 +110,7 @@ def _body() -> bytes:
     return body[:-2]
 
 
-def gather(bytecode: bytes) -> bytes:
+def add_output_buffering(bytecode: bytes) -> bytes:
     """Rewrite a module to buffer its short writes. Raises the errors of `read_module`."""
     info = read_module(bytecode)
     writers = _fd_write_indices(info)
@@ -117,7 +125,7 @@ def gather(bytecode: bytes) -> bytes:
     added = {
         _FUNCTIONS: leb(info.imported_functions[writers[0]]),
         _MEMORIES: b"\1\0\1",
-        _EXPORTS: leb(len(WRITTEN)) + WRITTEN.encode() + b"\2\1",
+        _EXPORTS: leb(len(BUFFER_MEMORY_EXPORT)) + BUFFER_MEMORY_EXPORT.encode() + b"\2\1",
         _CODE: leb(len(body)) + body,
     }
     parts: list[Buffer] = [data[:8]]
@@ -140,7 +148,7 @@ def _fd_write_indices(info: ModuleInfo) -> list[int]:
 
     The list is empty if the module's calls cannot be replaced.
     """
-    if info.kind is not ModuleKind.CORE or len(info.memories) != 1 or info.export(WRITTEN):
+    if info.kind is not ModuleKind.CORE or len(info.memories) != 1 or info.export(BUFFER_MEMORY_EXPORT):
         return []
     memory = info.memories[0]
     imports = [(item.module, item.name) for item in info.imports if item.kind == "function"]

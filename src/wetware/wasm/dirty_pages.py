@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-__all__ = ["MAX_RESIDENT_BYTES", "WRITTEN", "HeldFile", "WrittenPages", "regions"]
+__all__ = ["DIRTY_PAGE_SCANNER", "MAX_RESIDENT_BYTES", "DirtyPageScanner", "OwnedFile", "regions"]
 
 PAGE: Final = mmap.PAGESIZE
 MAX_RESIDENT_BYTES: Final = 4 << 20
@@ -29,7 +29,7 @@ _SCAN: Final = struct.Struct("12Q")
 _REGION: Final = struct.Struct("3Q")
 
 
-class HeldFile:
+class OwnedFile:
     """An open file, given by path or descriptor, which is closed when this object is garbage-collected."""
 
     def __init__(self, file: str | os.PathLike[str] | int) -> None:
@@ -41,27 +41,27 @@ class HeldFile:
 
 
 def regions(found: bytes) -> Iterator[tuple[int, int]]:
-    """Yield the (start, end) of each page range that `WrittenPages.find` returned."""
+    """Yield the (start, end) of each page range that `DirtyPageScanner.find` returned."""
     return ((begin, end) for begin, end, _ in _REGION.iter_unpack(found))
 
 
-class WrittenPages:
+class DirtyPageScanner:
     """Finds the dirty pages of a private mapping."""
 
     def __init__(self) -> None:
         self._found = ctypes.create_string_buffer(_MAX_REGIONS * _REGION.size)
         self._lock = threading.Lock()
-        self._map: HeldFile | None = None
+        self._map: OwnedFile | None = None
         self._pid = 0
 
-    def _open(self) -> HeldFile:
+    def _open(self) -> OwnedFile:
         """Return this process's pagemap file.
 
         The file is reopened after a fork, because the old descriptor describes the parent's pages. Pages
         dirtied in the child would then be missed, and their content would leak to the next guest process.
         """
         if self._map is None or self._pid != os.getpid():
-            self._map, self._pid = HeldFile("/proc/self/pagemap"), os.getpid()
+            self._map, self._pid = OwnedFile("/proc/self/pagemap"), os.getpid()
         return self._map
 
     def find(self, start: int, end: int) -> tuple[bytes, int] | None:
@@ -106,5 +106,5 @@ class WrittenPages:
         return (kinds.count(0x80) + kinds.count(0x81)) * PAGE
 
 
-WRITTEN: Final = WrittenPages()
+DIRTY_PAGE_SCANNER: Final = DirtyPageScanner()
 """The scanner for this OS process."""

@@ -13,15 +13,15 @@ if TYPE_CHECKING:
 
     from wetware.services.blobs.core.blob_cid import BlobCid
 
-__all__ = ["order", "spread"]
+__all__ = ["rank_nodes", "replicate"]
 
 
-def order(cid: BlobCid, peers: Iterable[str]) -> list[str]:
+def rank_nodes(cid: BlobCid, peers: Iterable[str]) -> list[str]:
     """Rank the nodes for a blob by rendezvous hashing, so that each blob gets a different order."""
     return sorted(peers, key=lambda peer: sha256(cid.binary + peer.encode()).digest())
 
 
-async def spread(
+async def replicate(
     places: Sequence[str], wanted: int, ask: Callable[[str], Awaitable[None]]
 ) -> tuple[int, str]:
     """Call `ask` for one node after another until `wanted` calls have succeeded.

@@ -22,7 +22,7 @@ import re
 import struct
 from typing import Final, NamedTuple
 
-__all__ = ["Landmarks", "find_gil", "find_landmarks"]
+__all__ = ["InterpreterAddresses", "find_gil", "find_interpreter_addresses"]
 
 _COOKIE: Final = b"xdebugpy"
 _OFFSETS: Final = struct.Struct("<94Q")
@@ -46,7 +46,7 @@ _EXCEPTION_MARKER: Final = b"ww:last-exception:1\0"
 _MAX_TYPE_NAME_BYTES: Final = 200
 
 
-class Landmarks(NamedTuple):
+class InterpreterAddresses(NamedTuple):
     """The addresses of the interpreter's variables that the host accesses in a guest's memory.
 
     Attributes:
@@ -62,7 +62,7 @@ class Landmarks(NamedTuple):
     printed: int
     thrown: int = 0
 
-    def with_native_modules(self, image: bytes | bytearray) -> Landmarks:
+    def with_native_modules(self, image: bytes | bytearray) -> InterpreterAddresses:
         """Return a copy that also has the addresses of the support library's variables.
 
         This applies only if the image contains the support library for native modules.
@@ -96,7 +96,7 @@ class Landmarks(NamedTuple):
 def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
     """Return the GIL's location in a memory image, as the fields of a `GilLayout`.
 
-    `find_landmarks` must already have succeeded for this image.
+    `find_interpreter_addresses` must already have succeeded for this image.
     """
     runtime = image.find(_COOKIE)
     table = _OFFSETS.unpack_from(image, runtime + len(_COOKIE))
@@ -104,7 +104,7 @@ def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
     return interpreter + table[_GIL], interpreter + table[_GIL_LOCKED], table[_BREAKER]
 
 
-def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
+def find_interpreter_addresses(image: bytes | bytearray) -> InterpreterAddresses | None:
     """Find the interpreter's addresses in a memory image.
 
     Return None unless the image is of CPython 3.14 with wetware's runner.
@@ -128,5 +128,5 @@ def find_landmarks(image: bytes | bytearray) -> Landmarks | None:
         return None
     if any(came) or known.count(default) < _SIGNALS // 3:
         return None
-    found = Landmarks(handlers, thread + table[_BREAKER], printed - _OUTPUT_MARKER_OFFSET)
+    found = InterpreterAddresses(handlers, thread + table[_BREAKER], printed - _OUTPUT_MARKER_OFFSET)
     return found.with_native_modules(image)

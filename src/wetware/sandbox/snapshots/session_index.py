@@ -25,7 +25,7 @@ from dataclasses import dataclass
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from wetware.base.locks import lock, one_at_a_time
+from wetware.base.locks import directory_lock, lock
 from wetware.base.secret_files import write_private
 from wetware.errors import LocalError
 from wetware.sandbox.snapshots.name_index import NameIndex
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from wetware.services.blobs.store import BlobStore
 
-__all__ = ["KeptSession", "KeptSessions", "NoSessionError", "SessionLock"]
+__all__ = ["NoSessionError", "SessionEntry", "SessionIndex", "SessionLock"]
 
 _FOLDER: Final = "sessions"
 _MAX_NAME_LENGTH: Final = 200
@@ -51,7 +51,7 @@ class NoSessionError(LocalError):
 
 
 @dataclass(frozen=True, slots=True)
-class KeptSession:
+class SessionEntry:
     """The index entry of a saved session.
 
     Attributes:
@@ -85,7 +85,7 @@ class SessionLock:
         self._file.close()
 
 
-class KeptSessions:
+class SessionIndex:
     """The saved sessions of one account in a blob store.
 
     Args:
@@ -109,7 +109,7 @@ class KeptSessions:
             )
         return self._folder / blake2b(f"{self._owner}\\0{name}".encode(), digest_size=20).hexdigest()
 
-    def _read(self, path: Path) -> KeptSession | None:
+    def _read(self, path: Path) -> SessionEntry | None:
         try:
             found = json.loads(path.read_bytes())
             expires = float(found.get("expires", 0))
@@ -120,7 +120,7 @@ class KeptSessions:
             if stored is None:
                 return None
             saved, forked = path.stat().st_mtime, bool(found.get("forked"))
-            return KeptSession(str(found["name"]), cid, stored.size, saved, expires, forked)
+            return SessionEntry(str(found["name"]), cid, stored.size, saved, expires, forked)
         except (OSError, ValueError, KeyError, TypeError, AttributeError, LocalError):
             return None
 
@@ -128,16 +128,16 @@ class KeptSessions:
         """Lock a session name for exclusive use. Raises `LocalError` if it is already in use."""
         path = self._path(name).with_suffix(".lock")
         if not path.exists():
-            with one_at_a_time(self._folder), self._index.changing():
+            with directory_lock(self._folder), self._index.changing():
                 path.touch()
         return SessionLock(path, name)
 
-    def all(self) -> list[KeptSession]:
+    def all(self) -> list[SessionEntry]:
         """Return all sessions, newest first."""
         found = [session for path in self._index.records() if (session := self._read(path)) is not None]
         return sorted(found, key=lambda session: (-session.saved, session.name))
 
-    def find(self, name: str) -> KeptSession:
+    def find(self, name: str) -> SessionEntry:
         """Return the session with this name or CID. Raises `NoSessionError`."""
         session = self._read(self._path(name))
         if session is None:
@@ -147,7 +147,7 @@ class KeptSessions:
             raise NoSessionError(f"no saved session is named {name!r}")
         return session
 
-    def _with_cid(self, cid: BlobCid) -> KeptSession | None:
+    def _with_cid(self, cid: BlobCid) -> SessionEntry | None:
         """Return the latest session with this CID, without reading the manifests of the others."""
         wanted, found = str(cid).encode(), []
         for path in self._index.candidates(cid):
@@ -175,7 +175,7 @@ class KeptSessions:
             LimitError: The session exceeds the account's quota.
         """
         path = self._path(name or str(cid))
-        with one_at_a_time(self._folder):
+        with directory_lock(self._folder):
             before = self._read(path)
             if new and before is not None:
                 raise LocalError(
@@ -217,7 +217,7 @@ class KeptSessions:
                 if expires > time.time():
                     earliest = min(earliest, expires)
                 elif expires > 0:
-                    owner = KeptSessions(self._store, found["owner"])
+                    owner = SessionIndex(self._store, found["owner"])
                     owner._remove_record(path, BlobCid.parse(found["cid"]))
         self._schedule_sweep(earliest)
 
@@ -226,7 +226,7 @@ class KeptSessions:
 
         Raises `NoSessionError` if the name does not exist.
         """
-        with one_at_a_time(self._folder):
+        with directory_lock(self._folder):
             session = self.find(name)
             return session.cid if self._remove_record(self._path(session.name), session.cid) else None
 

@@ -16,13 +16,13 @@ import os
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.errors import LocalError, WetwareError
+from wetware.wasm.dirty_pages import PAGE, OwnedFile
 from wetware.wasm.isolation import messages
 from wetware.wasm.isolation.messages import U64, MessageError
 from wetware.wasm.linux import memfd_create, seal_size
 from wetware.wasm.memory_image import MemoryImage, Part, Run, overlay_runs
 from wetware.wasm.python import session_format as layout
 from wetware.wasm.python.resumed import ResumedProgram, State, check_no_threads, files_of
-from wetware.wasm.written_pages import PAGE, HeldFile
 
 if TYPE_CHECKING:
     from wetware.wasm.caller import Guest
@@ -38,7 +38,7 @@ _MAX_EXTRA_BYTES: Final = layout.MAX_DESCRIPTION + layout.MAX_CONTENT
 
 # --- in the worker
 class SnapshotWriter:
-    """Writes an idle guest's snapshot to the node's file, and notifies the node (`RESTED`)."""
+    """Writes an idle guest's snapshot to the node's file, and notifies the node (`SNAPSHOT_WRITTEN`)."""
 
     def __init__(self, link: Link, file: int) -> None:
         self._link = link
@@ -51,7 +51,7 @@ class SnapshotWriter:
         except (OSError, WetwareError) as error:
             report = str(error).encode()[: messages.MAX_CHUNK_BYTES]
         os.close(self._file)
-        while not self._link.send(messages.RESTED, report):
+        while not self._link.send(messages.SNAPSHOT_WRITTEN, report):
             self._link.drain()
 
 
@@ -80,10 +80,10 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
 
 
 # --- in the node
-def new_file(limits: Limits) -> HeldFile:
+def new_file(limits: Limits) -> OwnedFile:
     """Create the snapshot file for a guest with these limits. Raises `OSError`."""
     file = memfd_create("ww-rested", sealable=True)
-    held = HeldFile(file)
+    held = OwnedFile(file)
     os.ftruncate(file, min(limits.memory, layout.MAX_MEMORY_BYTES) + _MAX_EXTRA_BYTES)
     seal_size(file)
     return held
@@ -95,10 +95,10 @@ class WorkerSnapshot:
     Args:
         program: The guest's program.
         file: The file.
-        report: The worker's `RESTED` message.
+        report: The worker's `SNAPSHOT_WRITTEN` message.
     """
 
-    def __init__(self, program: PythonProgram, file: HeldFile, report: bytes) -> None:
+    def __init__(self, program: PythonProgram, file: OwnedFile, report: bytes) -> None:
         if len(report) != 3 * U64.size:
             raise LocalError(f"the session cannot be saved: {report.decode(errors='replace')[:200]}")
         self._program = program
@@ -126,7 +126,7 @@ class WorkerSnapshot:
         return State(
             program=self._program if start is None else start.program,
             name=found.name,
-            image=image.after(
+            image=image.derive(
                 found.memory, [Part(run.begin, run.size, theirs.address + run.begin) for run in runs]
             ),
             files=found.files,

@@ -101,7 +101,7 @@ class PrestartedProcesses:
         return Fiber(self._scheduler, program, limits, *streams, wasi, process)
 
     @property
-    def ready(self) -> int:
+    def ready_count(self) -> int:
         """The number of processes that are ready to be adopted."""
         return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
@@ -126,7 +126,7 @@ class PrestartedProcesses:
             nothing = _BlockingInput(), NULL, NULL
             begun = Fiber(self._scheduler, program, Limits(memory=memory), *nothing, WasiSetup((name,)), None)
             self._prestarted.append(begun)
-            self._scheduler.begin_ahead(begun)
+            self._scheduler.prestart(begun)
 
     def _expire_idle(self) -> None:
         """End the pre-started processes if none was requested for `IDLE_TIMEOUT_SECONDS`."""
