@@ -143,15 +143,15 @@ class Node(WorkMethods):
         max_memory: int | None = None,
         cache: bool = True,
         interpreted: bool = False,
-        cache_dir: Path | None = None,
+        cache_dir: str | os.PathLike[str] | None = None,
         clean: Callable[[SharedOutput], OutputFilterFactory | None] | None = None,
         standby: int = 0,
         compile_seconds: float | None = None,
         compile_memory: int | None = None,
         load_seconds: float | None = None,
         command: bool = False,
-        blob_dir: Path | None = None,
-        data: Path | None = None,
+        blob_dir: str | os.PathLike[str] | None = None,
+        data: str | os.PathLike[str] | None = None,
         store: str = "",
         blob_space: int | None = None,
         features: bool = True,
@@ -176,6 +176,7 @@ class Node(WorkMethods):
         self._cache = cache
         self._interpreted = interpreted
         self._command = command and not interpreted and has_address_space()
+        cache_dir, blob_dir, data = (None if at is None else Path(at) for at in (cache_dir, blob_dir, data))
         self._cache_dir = cache_dir
         self._clean = clean
         self._blob_dir = blob_dir if blob_dir is not None or data is None else data / "blobs"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from wetware import Dir, Limits
+from wetware import Dir, Limits, Node
 from wetware.errors import LocalError
 
 HELLO = Path(__file__).parents[2] / "examples" / "hello.wat"
@@ -68,3 +68,9 @@ async def test_a_directory_may_be_given_twice(node, tmp_path):
         HELLO, dirs=[Dir(tmp_path, "/data"), Dir(tmp_path, "/data/")], stdout="capture"
     )
     assert await process.wait() == 0
+
+
+async def test_directories_of_a_node_may_be_strings(tmp_path):
+    async with Node(data=str(tmp_path / "data"), blob_dir=str(tmp_path / "blobs")) as node:
+        await node.blobs.put(b"content")
+    assert any((tmp_path / "blobs").iterdir())

@@ -67,7 +67,7 @@ class RemoteSessions:
         return await self.find(saved)
 
     async def capture_when_idle(
-        self, process: RemoteProcess, request_rest: Coroutine[Any, Any, None]
+        self, process: RemoteProcess, request_snapshot: Coroutine[Any, Any, None]
     ) -> State:
         """Suspend an interpreter process so that it can be snapshotted, and return its state.
 
@@ -78,9 +78,9 @@ class RemoteSessions:
                 await self._call_without_timeout(self._node.executor.rest(process=process.capability))
             ).state
         except BaseException:
-            request_rest.close()
+            request_snapshot.close()
             raise
-        await request_rest
+        await request_snapshot
         return state
 
     async def snapshot_from_capture(self, rested: State, limits: Limits) -> RemoteSession:

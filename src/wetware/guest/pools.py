@@ -88,7 +88,7 @@ def _call_pickled(content: bytes) -> Any:
 class ProcessPoolExecutor(ThreadPoolExecutor):
     """`concurrent.futures.ProcessPoolExecutor` on threads."""
 
-    BROKEN: type[Exception]  # raised after an initializer has failed; `runner/adapted.py` sets it
+    BROKEN: type[Exception]  # raised after an initializer has failed; `runner/package_patches.py` sets it
 
     def __init__(
         self,

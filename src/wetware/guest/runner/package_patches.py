@@ -99,7 +99,7 @@ ADAPTED_STANDARD: Final = {
 }
 """The patch for each module of the standard library, by name."""
 
-MODULE_PATCHES: Final = {
+MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     **figures.MODULE_PATCHES,
     "_pytest.capture": _capture_in_python,
     "_pytest.faulthandler": _disable_fault_handler,

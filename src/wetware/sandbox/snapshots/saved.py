@@ -76,12 +76,12 @@ class Sessions(Protocol):
         Raises `LimitError` if the session does not fit within the limits.
         """
 
-    async def capture_when_idle(self, process: Any, request_rest: Coroutine[Any, Any, None]) -> Any:
-        """Capture an interpreter's process the next time it is idle. Pass the result to `snapshot_from_capture`.
+    async def capture_when_idle(self, process: Any, request_snapshot: Coroutine[Any, Any, None]) -> Any:
+        """Capture an interpreter's process the next time it is idle, for `snapshot_from_capture`.
 
         Args:
             process: The process, which continues afterwards.
-            request_rest: Asks the interpreter to prepare for the snapshot.
+            request_snapshot: Asks the interpreter to prepare for the snapshot.
 
         Raises:
             LocalError: Snapshots are not supported where the process runs.
@@ -89,7 +89,7 @@ class Sessions(Protocol):
         """
 
     async def snapshot_from_capture(self, rested: Any, limits: Limits) -> SavedSession:
-        """Turn a process that `capture_when_idle` captured into a snapshot. This does not store the snapshot."""
+        """Turn the result of `capture_when_idle` into a snapshot, without storing it."""
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0

@@ -127,7 +127,7 @@ class SessionStore:
 
     # --- saving
     async def capture_when_idle(
-        self, process: Any, request_rest: Coroutine[Any, Any, None]
+        self, process: Any, request_snapshot: Coroutine[Any, Any, None]
     ) -> IdleProcessCapture | WorkerSnapshot:
         """See `Sessions.capture_when_idle`."""
         guest: Any = process.fiber
@@ -142,7 +142,7 @@ class SessionStore:
             capture_when_idle(guest, lambda found: loop.call_soon_threadsafe(deliver, found))
         else:
             guest.capture_when_idle(deliver)
-        await request_rest
+        await request_snapshot
         ended = asyncio.ensure_future(process.monitor())
         try:
             await asyncio.wait(

@@ -78,7 +78,7 @@ class SingleFiberScheduler:
         self._wake_at = deadline if self._wake_at is None else min(self._wake_at, deadline)
 
     def charge_growth(self, _fiber: Fiber) -> None:
-        """Do nothing, because the node enforces the guest's memory limits (`IsolatedGuest.private_memory_bytes`)."""
+        """Do nothing, because the node enforces the guest's memory limits."""
 
     def call(self, _fiber: Fiber, callback: Callable[[], object]) -> None:
         callback()

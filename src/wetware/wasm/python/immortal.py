@@ -22,7 +22,7 @@ _MAX_MORTAL_REFCOUNT: Final = 1 << 24
 
 
 def make_immortal(memory: bytearray) -> int:
-    """Make the objects that `guest/runner/permanent_objects.py` listed immortal, and return how many were changed.
+    """Make the objects that `guest/runner/permanent_objects.py` listed immortal, and return their number.
 
     The list also names bytecode instructions. If those instructions are not found in the memory, nothing is
     changed, because a wrong list would corrupt the interpreter.
