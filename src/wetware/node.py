@@ -446,7 +446,9 @@ class Node(WorkMethods):
         """The built-in extensions. Raises `LocalError` if the node runs without them."""
         _ = self.guests  # attaches them
         if self._features is None:
-            raise LocalError("this node was created with features=False: remove it to use built-in features")
+            raise LocalError(
+                "this node was created with features=False: omit that argument to use built-in features"
+            )
         return self._features
 
     @property

@@ -121,7 +121,7 @@ def test_inspect_lists_the_contents_of_an_archive(ww, app, tmp_path):
         ),
         ({"__main__.py": ""}, ". -o .", 2, ". is a folder, but -o expects a file"),
         ({"__main__.py": ""}, ". -o no/where.pyz", 2, "there is no folder"),
-        ({"main.c": ""}, "main.c --find-links .", 2, "--find-links is for Python programs"),
+        ({"main.c": ""}, "main.c --find-links .", 2, "--find-links applies only to Python programs"),
     ],
 )
 def test_unbuildable_source_fails_without_writing_files(ww, tmp_path, files, argument, code, says):
@@ -181,7 +181,7 @@ def test_c_source_without_main_is_rejected(ww, tmp_path):
     (tmp_path / "library.c").write_text("int add(int a, int b) { return a + b; }\n")
     done = ww("build", "library.c", cwd=tmp_path)
     assert done.returncode == 1
-    assert "there is no function main in library.c" in done.stderr.decode()
+    assert "there is no `main` function in library.c" in done.stderr.decode()
 
 
 def test_missing_compiler_error_has_an_install_hint(tmp_path, monkeypatch):

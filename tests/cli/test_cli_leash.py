@@ -47,7 +47,7 @@ def test_capabilities_are_unchanged_without_a_leash_file():
         ("[http]\nmust = 1", "unknown rule 'must'; valid rules: only, max_calls"),
         ("[http]\nmost = -1", "0 or more"),
         ("[http]\nmost = { fetch = 1 }", "no method 'fetch'"),
-        ("[http]\nonly = 'get'", "only must be a list of names"),
+        ("[http]\nonly = 'get'", "`only` must be a list of names"),
         ("[http]\nrecord = 1", "must be a file name"),
         ("[http]\nuntil = 'soon'", "until"),
         ("[http]\nuntil = []", "until"),

@@ -144,7 +144,7 @@ async def test_remote_stdin_and_stdout_stream_data(there, c_program):
 
     process = await there.spawn(c_program("cat"), stdin=b"x" * 300_000, stdout="capture")
     assert await process.stdout.read() == b"x" * 300_000
-    with pytest.raises(RemoteError, match="not spawned with it captured"):
+    with pytest.raises(RemoteError, match="not spawned with the output mode 'capture'"):
         await process.stderr.read(1)
 
 

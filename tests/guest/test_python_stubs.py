@@ -46,7 +46,10 @@ async def test_stubs_import_and_absent_modules_do_not(run_python):
             "import multiprocessing; multiprocessing.Lock()",
             "a guest has no operating-system processes or inter-process locks: use threading or queue",
         ),
-        ("import termios; termios.tcgetattr(0)", "a guest has no terminal: it reads standard input by lines"),
+        (
+            "import termios; termios.tcgetattr(0)",
+            "a guest has no terminal: standard input is read line by line",
+        ),
         (
             "import ssl; ssl.create_default_context(ssl.Purpose.CLIENT_AUTH).load_cert_chain('x')",
             "SSLError: a guest has no TLS of its own: the host provides it only for https:",

@@ -220,7 +220,7 @@ async def test_stdin_and_output_streams_are_accessible(world, c_program):
     await process.close_stdin()
     assert bytes((await process.read_stdout(limit=100)).content) == b"through"
     assert bytes((await process.read_stdout(limit=100)).content) == b""
-    with pytest.raises(CallError, match="not spawned with it captured"):
+    with pytest.raises(CallError, match="not spawned with the output mode 'capture'"):
         await process.read_stderr(limit=1)
 
 

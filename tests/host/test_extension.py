@@ -132,7 +132,7 @@ async def test_dialled_session_omits_the_peering_and_questions_capabilities(tmp_
 async def test_node_without_features_refuses_a_leashed_grant(tmp_path):
     policy = Policy.parse('[login]\npolicy = "allow"\ngrant = ["exec"]\n[login.leash.exec]\nmax_calls = 1')
     async with started(tmp_path, policy, features=False) as (node, cluster, _):
-        with pytest.raises(LocalError, match="runs without leashes"):
+        with pytest.raises(LocalError, match="the leashes feature is disabled"):
             cluster._sessions.make(cluster.me, policy.default)
         with pytest.raises(LocalError, match="features=False"):
             _ = node.store

@@ -317,7 +317,7 @@ async def test_only_the_coordinating_node_may_serialize_link_requests(world):
     to_the_first = await world.members[follows].peering(world.members[decides].me)
     references = [bytes((await process.capability.address()).reference) for process in (one, two)]
     end = (await to_the_first.process(reference=references[decides])).end
-    with pytest.raises(RemoteError, match="this one orders the links"):
+    with pytest.raises(RemoteError, match="the called node, not the caller, coordinates the links"):
         await end.link(id=1, pid=2, witness=_Witness())
     with pytest.raises(RemoteError, match="the calling node coordinates"):
         await to_the_other.decide(reference=references[follows], linked=True, id=1, pid=2, end=end)

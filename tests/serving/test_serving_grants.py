@@ -125,7 +125,7 @@ async def test_writable_directory_requires_a_single_process(tmp_path):
 async def test_serving_requires_a_grant(tmp_path):
     policy = Policy("allow", Grant(frozenset({"exec"})))
     async with at(tmp_path, serve="127.0.0.1:*", policy=policy) as (_node, there):
-        with pytest.raises(LocalError, match="has granted no address to serve at"):
+        with pytest.raises(LocalError, match="does not allow this account to serve on any address"):
             await there.spawn(tmp_path / "app.py", serve="127.0.0.1:0")
 
 

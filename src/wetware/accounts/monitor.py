@@ -48,7 +48,9 @@ class MonitorServer(Monitor_Server):
         grant = self._policy.decide(self._account)
         # A leash restricts the reads of the records, and these reports would bypass it.
         if JOBS not in grant or JOBS in grant.leashes:
-            raise RemoteError(f"the account {self._account} needs the grant {JOBS!r}, without a leash")
+            raise RemoteError(
+                f"the account {self._account} needs the grant {JOBS!r}, with no leash (usage rules) attached"
+            )
         if grant.everything and not grant.leashes and not self._introduced:
             return wanted or None
         if wanted not in ("", str(self._account)):

@@ -136,7 +136,7 @@ def _create_directory(path: Path) -> bool:
         if path.is_dir():  # a read-only file system reports EROFS rather than EEXIST
             return False
         if path.exists():
-            raise OSError(errno.ENOTDIR, "it is not a directory") from None
+            raise OSError(errno.ENOTDIR, "the path is not a directory") from None
         raise
     with contextlib.suppress(OSError):
         path.chmod(0o700)  # the umask may have removed the owner's permissions

@@ -107,8 +107,8 @@ def normalize_pem(content: bytes, called: str) -> bytes:
         )
     if b"ENCRYPTED" in text:
         raise NotTextError(
-            f"{called} is protected by a password, which is not supported: remove it with `openssl pkey -in "
-            "FILE -out NEW`"
+            f"{called} is protected by a password, which is not supported: remove the password "
+            "with `openssl pkey -in FILE -out NEW`"
         )
     return text
 

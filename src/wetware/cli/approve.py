@@ -64,7 +64,9 @@ def cluster_approval_source(client: ClusterClient) -> ApprovalSource:
         for extra in (await client.reached()).session.extra:
             if extra.name == QUESTIONS:
                 return extra.client._as(Questions)  # noqa: SLF001 - clients are cast with `_as`
-        raise UnimplementedError("this account is not granted `questions` (approval requests)")
+        raise UnimplementedError(
+            "this account lacks the grant `questions`, which gives access to approval requests"
+        )
 
     return RemoteQuestions(find)
 

@@ -280,7 +280,9 @@ def get(*, blob: str, target: Path | None, on: str | None, **options: Any) -> Do
                     stored = {bytes(found.cid): found for found in await blobs.list()}
                 if target is not None and str(target) == "-":
                     if cid.binary in stored and stored[cid.binary].directory:
-                        raise CommandError(f"{blob} is a directory and cannot go to stdout: give a TARGET")
+                        raise CommandError(
+                            f"{blob} is a directory and cannot be written to stdout: specify a TARGET"
+                        )
                     async with contextlib.aclosing(blobs.stream(cid)) as parts:
                         async for part in parts:
                             sys.stdout.buffer.write(part)

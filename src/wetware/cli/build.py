@@ -135,7 +135,9 @@ def build(*, source: str, output: str | None, find_links: tuple[str, ...]) -> Bu
     if found.language == "python":
         content, wheels = _build_python(Path(source), [Path(each) for each in find_links], note)
     elif find_links:
-        raise click.UsageError(f"--find-links is for Python programs, and {source} is {found.language}")
+        raise click.UsageError(
+            f"--find-links applies only to Python programs, but the language of {source} is {found.language}"
+        )
     else:
         with WaitIndicator() as waiting:
             message = f"compiling {found.name} ({found.language}); the first build is the slowest"

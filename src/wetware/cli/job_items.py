@@ -39,7 +39,9 @@ def read_items(content: bytes, name: str, form: str | None, key: str | None) -> 
         if isinstance(rows, dict):
             return rows
         if not isinstance(rows, list):
-            raise LocalError(f"{name} must hold a JSON list of items, or an object of items by key")
+            raise LocalError(
+                f"{name} must hold a JSON list of items, or a JSON object that maps keys to items"
+            )
     elif form == "jsonl":
         rows = [_parse_json(line, f"line {number} of {name}") for number, line in lines]
     elif form == "csv" and lines:

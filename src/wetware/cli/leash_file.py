@@ -90,7 +90,7 @@ def _load_object(place: object, where: str, folder: Path) -> object:
     """Import a function, class or object given as `FILE.py:NAME`."""
     file, _, name = place.rpartition(":") if isinstance(place, str) else ("", "", "")
     if not file or not name:
-        raise click.UsageError(f'{where}: object must be a string such as "tools.py:Mail"')
+        raise click.UsageError(f'{where}: `object` must be a string such as "tools.py:Mail"')
     try:
         module = _import_file(folder / file)
     except OSError as error:
@@ -108,7 +108,7 @@ def _import_file(path: Path) -> ModuleType:
 
     spec = importlib.util.spec_from_file_location(f"leashed_{path.stem}", path)
     if spec is None or spec.loader is None:
-        raise ImportError("it is not a Python file")
+        raise ImportError("the file is not a Python file")
     module = importlib.util.module_from_spec(spec)
     sys.modules[spec.name] = module
     sys.path.append(str(path.parent))
@@ -146,7 +146,7 @@ def _make_leash(thing: object, table: Any, where: str, folder: Path, name: str) 
         )
     only, record = table.get("only"), table.get("record")
     if not (only is None or (isinstance(only, list) and all(isinstance(name, str) for name in only))):
-        raise click.UsageError(f"{where}: only must be a list of names")
+        raise click.UsageError(f"{where}: `only` must be a list of names")
     if not isinstance(record, str | None):
         raise click.UsageError(f"{where}: `record` must be a file name")
     given = {name: table[name] for name in ("max_calls", "ask", "until", "dry_run") if name in table}

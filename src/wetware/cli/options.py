@@ -124,7 +124,9 @@ def environment(pairs: Sequence[str]) -> dict[str, str]:
     for pair in pairs:
         name, equals, value = pair.partition("=")
         if not name:
-            raise ValueError(f"{pair!r} has no name; use NAME=VALUE, or NAME to pass on its current value")
+            raise ValueError(
+                f"{pair!r} has no name; use NAME=VALUE, or just NAME to forward the variable's current value"
+            )
         if equals or name in os.environ:
             given[name] = value if equals else os.environ[name]
     return given

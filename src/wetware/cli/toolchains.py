@@ -57,7 +57,7 @@ def compile_c(sources: Sequence[Path], folder: Path, output: Path) -> None:
     ):
         names = ", ".join(source.name for source in sources)
         raise CommandError(
-            f"there is no function main in {names}", hint="a program needs main as its entry point"
+            f"there is no `main` function in {names}", hint="a program needs main as its entry point"
         )
     mode = "c++" if any(source.suffix in _CPP_SUFFIXES for source in sources) else "cc"
     run_compiler(

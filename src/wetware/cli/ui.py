@@ -80,7 +80,8 @@ async def _serve(listen: str, opens: bool, approvals_only: bool, options: dict[s
     address = parse_address(listen, default_port=0)
     if not address.is_loopback:
         raise LocalError(
-            f"cannot listen on {address}: the page is not encrypted, so it is served on loopback only"
+            f"cannot listen on {address}: the page is served without TLS, "
+            "so only loopback addresses are allowed"
         )
     token = secrets.token_urlsafe(24)
     hosts: list[str] = []

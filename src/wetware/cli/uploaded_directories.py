@@ -39,7 +39,7 @@ class UploadedDirectories:
                 "--dir is read-only on a cluster; use --volume for a writable directory on the node"
             )
         if len(self._grants) < len(grants):
-            raise click.UsageError("two --dir options have the same path in the program")
+            raise click.UsageError("two --dir options are mounted at the same guest path")
 
     async def read(self) -> None:
         """Hash the directories. Raises `LocalError` if one cannot be uploaded."""

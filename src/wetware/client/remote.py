@@ -338,7 +338,8 @@ class RemoteNode(RemoteWorkMethods):
         granted = [extra.client for extra in self.session.extra if extra.name == SERVE]
         if not granted:
             raise LocalError(
-                f"{self.name} has granted no address to serve at; its operator can allow one with "
+                f"{self.name} does not allow this account to serve on any address; "
+                "its operator can allow one with "
                 f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
             )
         addresses = granted[0]._as(Addresses)  # noqa: SLF001 - casts the capability

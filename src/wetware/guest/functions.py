@@ -106,7 +106,8 @@ class _Function:
         """
         if len(self._waits) >= MAX_OPEN_WAITS:
             raise LimitError(
-                f"too many open waits (maximum {MAX_OPEN_WAITS}): wait for an answer before asking again",
+                f"too many pending requests for an answer (maximum {MAX_OPEN_WAITS}): "
+                "wait for an answer before asking again",
                 limit="waits",
                 used=len(self._waits),
                 allowed=MAX_OPEN_WAITS,

@@ -76,7 +76,7 @@ class _HostSelector(selectors.BaseSelector):
     def register(self, fileobj: FileDescriptorLike, events: int, data: Any = None) -> selectors.SelectorKey:
         descriptor = self._descriptor(fileobj)
         if descriptor in self._keys:
-            raise KeyError(f"descriptor {descriptor} is registered already")
+            raise KeyError(f"file descriptor {descriptor} is already registered")
         if descriptor not in {host.STDIN, host.CHANNEL}:
             self._sockets.register(descriptor, events)
         key = self._keys[descriptor] = selectors.SelectorKey(fileobj, descriptor, events, data)
@@ -223,7 +223,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def check_no_connection(self) -> None:
         """Raise `LocalError` if the channel to the host is already in use."""
         if self._host.link is not None or host.CHANNEL in self._host.get_map():
-            raise LocalError("this program is connected with its host already; there is one connection")
+            raise LocalError("this program is already connected to its host; only one connection is allowed")
 
     def attach(self, link: GuestLink) -> None:
         """Start handling the I/O of an RPC connection."""

@@ -283,7 +283,9 @@ async def _log_in(seconds: float) -> Host:
         _connection.append(vat.over(lambda *how: GuestLink(loop, *how)))
     connection = _connection[0]
     if connection.link.runner.loop is not loop:
-        raise LocalError("this program is connected in another event loop, which is open: close that first")
+        raise LocalError(
+            "this program is already connected to its host in another event loop: close that loop first"
+        )
     if not _host:
         async with asyncio.timeout(seconds):
             results = await connection.bootstrap(Terminal).login(account=None)

@@ -25,7 +25,7 @@ class Sockets:
         import stat
 
         if stat.S_IFMT(os.fstat(descriptor).st_mode) not in (stat.S_IFSOCK, stat.S_IFIFO):
-            raise ValueError(f"descriptor {descriptor} cannot be waited for in a guest")
+            raise ValueError(f"a guest cannot wait for I/O on file descriptor {descriptor}")
         if self._poll is None:
             self._poll = select.poll()
         wanted = select.POLLIN if events & selectors.EVENT_READ else 0

@@ -105,7 +105,10 @@ class AccountSessions:
             capability = extension.restrict(account, grant, name, capability)
         # Without this, a node that runs without the feature would ignore the rules and grant everything.
         if name in grant.leashes and given is not None and capability is given:
-            raise LocalError(f"the policy puts {name!r} on a leash, but this node runs without leashes")
+            raise LocalError(
+                f"the policy restricts {name!r} with a leash, "
+                "but the leashes feature is disabled on this node"
+            )
         return capability
 
     def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:

@@ -62,4 +62,7 @@ class ClusterPeers:
         for extra in session.extra:
             if extra.name == name:
                 return hook_of(extra.client)
-        raise RemoteError(f"{peer} does not accept {self.me} as a node: its policy has to grant it {name!r}")
+        raise RemoteError(
+            f"{peer} does not accept {self.me} as a node: "
+            f"the remote node's policy must grant {name!r} to this node"
+        )

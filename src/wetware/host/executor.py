@@ -155,7 +155,10 @@ class Executor:
         if self._closed:
             raise ClosedError("cannot start a process: the executor is closed")
         if not self._engine.includes(program.engine):
-            raise LocalError("this program was loaded by another node, or before a restart; load it here")
+            raise LocalError(
+                "this program was loaded by another node, or before a restart; "
+                "load the program again on this node"
+            )
         if link is not None:
             self.check_is_local(link)
         limits = Limits.of(plan.get("limits"))
@@ -315,7 +318,7 @@ class Executor:
     def _begin(self, spawn: Spawn) -> None:
         if self._handling:  # pragma: no cover - no instruction spawns a process
             raise RuntimeError(
-                "cannot spawn while the executor is handling another process table instruction"
+                "cannot spawn while the executor is in the middle of another update of its process table"
             )
         self._execute(self.table.handle(spawn))
         self._process_stimuli()

@@ -310,7 +310,9 @@ class ExecutorFacade(Executor_Server):
         if request.parent:
             under = await local_process_of(request.parent, guests.executor)
             if under is None:
-                raise LocalError("the parent is a process of another node; link to it instead")
+                raise LocalError(
+                    "the parent is a process of another node; create a link to that process instead"
+                )
             parent = under
         volumes = await requested_volumes(request.dirs)
         isolated = await self._isolation_code(program, asked=request.isolated)

@@ -398,6 +398,8 @@ class LinkEndServer(LinkEnd_Server):
 
     async def link(self, *, id: int, pid: int, witness: Witness, context: Any) -> Any:  # noqa: A002 - the schema's name
         if self._links.is_coordinator_for(self._peer):
-            raise FailedError("protocol error: of the two nodes, this one orders the links, not the caller")
+            raise FailedError(
+                "protocol error: the called node, not the caller, coordinates the links between the two nodes"
+            )
         name = ForeignProcess(self._peer.text, id, pid)
         return {"half": self._links.create_half(self._process, name, witness)}

@@ -119,7 +119,9 @@ class ProcessFacade(Process_Server):
     async def log(self, *, stderr: bool, offset: int, limit: int, wait: bool, context: Any) -> Any:
         stream = self.process.stderr if stderr else self.process.stdout
         if stream is None:
-            raise LocalError("the output of this process is not retained; spawn it detached to get logs")
+            raise LocalError(
+                "the output of this process is not retained; spawn the process in detached mode to get logs"
+            )
         at, content, ended = await stream.peek(offset, min(limit, 1 << 20), wait=wait)
         return {"content": content, "offset": at, "ended": ended}
 
@@ -159,5 +161,7 @@ async def local_process_of(capability: ProcessClient, executor: Executor) -> Pro
 
 async def _read(stream: Any, limit: int) -> bytes:
     if stream is None:
-        raise LocalError("cannot read the output: the process was not spawned with it captured or piped")
+        raise LocalError(
+            "cannot read the output: the process was not spawned with the output mode 'capture' or 'pipe'"
+        )
     return bytes(await stream.read(min(limit, 1 << 20) or 1))

@@ -156,7 +156,7 @@ class Operations:
             return await own.recover()  # the only member has every write
         if any(await asyncio.gather(*map(self._has_quorum, replicas))):
             raise LocalError(
-                "the store has a quorum, so it needs no recovery, which could lose acknowledged writes: "
+                "the store has a quorum, so recovery is unnecessary and could lose acknowledged writes: "
                 "see `ww kv status`, and use `ww kv remove` for members that are lost"
             )
         rows = [row for row, _ in await asyncio.gather(*map(self._query, replicas)) if row["reachable"]]

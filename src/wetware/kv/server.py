@@ -426,7 +426,10 @@ class StoreHandle(Store_Server):
     def _operations(self, *, write: bool) -> Operations:
         self._engine([""], write=write)
         if self._prefix:
-            raise RemoteError("access to the store's members needs the whole store, as with the grant 'all'")
+            raise RemoteError(
+                "access to the store's members requires a handle without a key prefix, "
+                "such as the grant 'all' provides"
+            )
         if self._service.operations is None:
             raise LocalError("the store has no members: this node is not in a cluster")
         return self._service.operations
@@ -440,7 +443,9 @@ class StoreHandle(Store_Server):
     async def recover(self, *, context: Any) -> Any:
         self._engine([""], write=True)
         if self._prefix:
-            raise RemoteError("recovery needs a handle for the whole store, but this one has a prefix")
+            raise RemoteError(
+                "recovery needs a handle for the whole store, but this handle is limited to a key prefix"
+            )
         return {"store": await self._service.recover()}
 
 

@@ -84,7 +84,9 @@ class Backoff:
 
     def __post_init__(self) -> None:
         if not (0 <= self.first <= self.most and self.steady >= 0):
-            raise LocalError("invalid backoff: expected 0 <= first <= most and steady >= 0, in seconds")
+            raise LocalError(
+                "invalid backoff: expected 0 <= `first` <= `most` and `steady` >= 0 (all in seconds)"
+            )
 
     def delay(self, failures: int) -> float:
         """Return the delay in seconds after this many consecutive failures."""

@@ -125,7 +125,9 @@ class Login:
             raise ClosedError("this login challenge has already been answered: start a new login")
         self._used = True
         if not len(signed):
-            raise LoginError("the account did not sign: it holds no key, or does not trust this channel")
+            raise LoginError(
+                "the client did not sign the login challenge: it has no key, or does not trust this channel"
+            )
         if now >= self._deadline:
             raise LoginError("the login challenge has expired: log in again")
         try:

@@ -323,7 +323,7 @@ def _grant(where: str, value: Any, grants: Collection[str] | None) -> Grant:
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
         raise LocalError(f'{where}: a grant must be "all", "tenant" or a list of names')
     if "all" in value:
-        raise LocalError(f'{where}: write grant = "all", without a list')
+        raise LocalError(f'{where}: "all" cannot be an item of a list: use grant = "all"')
     if grants is not None:
         grants = {*grants, TENANT}
         unknown = [name for name in value if not _is_granted(name, grants)]

@@ -76,7 +76,7 @@ class ViewServer(View_Server):
     ) -> Any:
         """Stream the selected records to a handler, and return once it has received them all."""
         if not handler:
-            raise LocalError("iter requires a handler to receive the records")
+            raise LocalError("iter() requires a handler to receive the records")
         records = query(
             self._get_snapshot(), _selector(selector), _constraints(constraints), reverse=self._reversed
         )

@@ -125,7 +125,7 @@ def _statvfs(path: str | bytes | os.PathLike[str]) -> os.statvfs_result:
     """Emulate `os.statvfs` for a granted directory's disk, or for the in-memory files."""
     sizes = host.disk_space(os.path.realpath(os.fsdecode(path), strict=True))
     if sizes is None:
-        raise OSError(errno.ENOTSUP, "the size of this directory's disk is not available", path)
+        raise OSError(errno.ENOTSUP, "disk usage statistics are not available for this directory", path)
     total, free = (size // _BLOCK_BYTES for size in sizes)
     return os.statvfs_result((_BLOCK_BYTES, _BLOCK_BYTES, total, free, free, 0, 0, 0, 0, 255))
 

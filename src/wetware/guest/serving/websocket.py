@@ -128,13 +128,15 @@ class SocketExchange:
         elif kind == "websocket.close":
             code = int(message.get("code") or 1000)
             if not 1000 <= code < 5000:
-                raise ValueError(f"a WebSocket is closed with a code from 1000 to 4999, not {code}")
+                raise ValueError(f"a WebSocket close code must be between 1000 and 4999, not {code}")
             self._code, self._reason = code, message.get("reason") or ""
             reason = self._reason.encode()[:MAX_REASON_BYTES].decode(errors="ignore").encode()
             self._stream.send_record(CLOSE, self._number, LENGTH.pack(code) + reason)
             self._close()
         else:
-            raise RuntimeError(f"unexpected ASGI message {kind!r}: accept the WebSocket first, and once")
+            raise RuntimeError(
+                f"unexpected ASGI message {kind!r}: first accept the WebSocket, and accept it only once"
+            )
 
     async def _send(self, message: dict[str, Any]) -> None:
         content = message.get("bytes")

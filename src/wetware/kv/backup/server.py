@@ -178,7 +178,7 @@ class _SnapshotServer(Snapshot_Server):
 
     async def blobs(self, *, start: int, context: Any) -> Any:
         if self._cids is None:
-            raise LocalError("the snapshot's blobs are not known yet: read all its items first")
+            raise LocalError("the snapshot's blobs are not known yet: read all of the snapshot's items first")
         return {"cids": self._cids[start : start + MAX_PAGE_ITEMS]}
 
     async def source(self, *, cid: Any, context: Any) -> Any:
@@ -288,7 +288,9 @@ class _RestoreServer(Restore_Server):
             with contextlib.suppress(TwoStoresError):
                 return {"revision": (await self._store.get(()))[1], "warnings": await self._warnings()}
             await asyncio.sleep(SWITCH_INTERVAL_SECONDS)
-        raise RemoteError("the backup is restored, but some nodes still have another store: see `ww doctor`")
+        raise RemoteError(
+            "the backup is restored, but some nodes still use a different store: see `ww doctor`"
+        )
 
     async def _warnings(self) -> list[str]:
         warnings = []

@@ -129,7 +129,9 @@ def apply(keyspace: Keyspace, entry: bytes) -> bytes:
     """
     version, kind = _ENTRY.unpack_from(entry)
     if version != FORMAT or kind > _END:
-        raise NewerEntryError("the store's log has an entry of a newer version of wetware: upgrade this node")
+        raise NewerEntryError(
+            "the store's log has an entry written by a newer version of wetware: upgrade this node"
+        )
     at = _ENTRY.size
     try:
         if kind == _COMMIT:

@@ -46,7 +46,9 @@ def import_etcd_libraries() -> tuple[Any, Any]:
         import aetcd.rpc  # type: ignore[import-untyped]  # the package has no types
         import grpc.aio  # type: ignore[import-untyped]  # the package has no types
     except ImportError:
-        raise LocalError("a store in etcd needs the extra 'etcd': pip install 'wetware[etcd]'") from None
+        raise LocalError(
+            "the etcd backend requires the optional 'etcd' extra: pip install 'wetware[etcd]'"
+        ) from None
     return grpc, aetcd.rpc
 
 

@@ -103,4 +103,6 @@ class EtcdRestore:
         for found in response.responses[0].response_range.kvs:
             if found.value == puts[first]:
                 return int(found.mod_revision)
-        raise RemoteError("another client wrote to the store during the restore: stop it, and restore again")
+        raise RemoteError(
+            "another client wrote to the store during the restore: stop that client, and restore again"
+        )

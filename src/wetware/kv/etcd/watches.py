@@ -134,7 +134,7 @@ class Watches:
         except self._grpc.aio.AioRpcError as error:
             raise BrokenError(f"the watch failed: {error.details()}") from None
         if response is self._grpc.aio.EOF or await keyspace.current_numbering(fresh=True) != stream.numbering:
-            raise BrokenError("the stream has ended")
+            raise BrokenError("the watch stream has ended")
         if response.compact_revision:
             raise CompactedError("etcd has compacted changes that this watch needs: read the items again")
         if response.canceled:

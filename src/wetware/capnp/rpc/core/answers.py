@@ -218,7 +218,7 @@ class Answers:
     ) -> None:
         """Handle a `Call`."""
         if number in self.entries:
-            raise ProtocolError(f"question {number} is already in use")
+            raise ProtocolError(f"question id {number} is already in use")
         connection = self._connection
         limits = connection.limits
         if (
@@ -263,7 +263,7 @@ class Answers:
         If a limit is reached, the question is refused instead.
         """
         if number in self.entries:
-            raise ProtocolError(f"question {number} is already in use")
+            raise ProtocolError(f"question id {number} is already in use")
         connection = self._connection
         refusal = self._refuse_call(0, 0)
         if refusal is not None:

@@ -177,7 +177,7 @@ class Handoff:
         No `Return` is sent. If the provision is refused, the recipient's `Accept` fails instead.
         """
         if number in self.provided or number in self.connection.answers.entries:
-            raise ProtocolError(f"question {number} is already in use")
+            raise ProtocolError(f"question id {number} is already in use")
         cap = self.connection.answers.target(target).resolved()
         key = ProvisionKey(self.peer, recipient[TOKEN_BYTES:], recipient[:TOKEN_BYTES])
         if len(self.provided) >= MAX_OPEN_PROVISIONS or cap.is_promise:

@@ -16,4 +16,4 @@ class mmap:  # noqa: N801 - its name in Python
     """A memory map stub that fails on creation."""
 
     def __init__(self, *_arguments: Any, **_options: Any) -> None:
-        raise UnsupportedOperation("a guest cannot map files into its memory: read the file")
+        raise UnsupportedOperation("a guest cannot map files into its memory: read the file instead")

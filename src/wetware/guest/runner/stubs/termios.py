@@ -20,7 +20,7 @@ class error(Exception):  # noqa: N801, N818 - its name in Python
 
 
 def _refuse(*_arguments: Any) -> Any:
-    raise error(errno.ENOTTY, "a guest has no terminal: it reads standard input by lines")
+    raise error(errno.ENOTTY, "a guest has no terminal: standard input is read line by line")
 
 
 tcgetattr = tcsetattr = tcsendbreak = tcdrain = tcflush = tcflow = tcgetwinsize = tcsetwinsize = _refuse
