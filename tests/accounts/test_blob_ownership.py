@@ -28,7 +28,7 @@ async def test_job_items_and_secrets_are_hidden_from_accounts_with_the_blobs_gra
         assert len(cids) == 2
         for cid in cids:
             await (await cluster.login("ada", 1)).blobs.fetch(cid)  # a cached copy is private too
-            with pytest.raises(RemoteError, match="remove that instead"):
+            with pytest.raises(RemoteError, match="remove the item that needs the blob instead"):
                 await ada.blobs.remove(cid)
         for number in range(2):
             bob = await cluster.login("bob", number)
@@ -93,7 +93,7 @@ async def test_job_inputs_and_blobs_referenced_by_keys_count_toward_the_quota_un
 
 async def test_unfinished_uploads_count_against_the_limit(tmp_path):
     async with tenant_cluster(tmp_path, ada=f"{TENANT}\nlimits = {{ blobs = 1000 }}") as cluster:
-        with pytest.raises(LimitError, match="in transfer"):
+        with pytest.raises(LimitError, match="are being transferred"):
             await (await cluster.login("ada")).blobs.put(bytes(2000), pin=False)
 
 

@@ -25,7 +25,7 @@ async def test_spec_can_be_reused_and_is_not_modified(node):
 
 
 async def test_unknown_limit_is_rejected(node):
-    with pytest.raises(LocalError, match="no limit 'ram'; there are memory"):
+    with pytest.raises(LocalError, match="no limit 'ram'; the valid limits are memory"):
         await node.spawn(HELLO, limits={"ram": 1})
 
 
@@ -38,7 +38,7 @@ async def test_dirs_accepts_a_mapping_or_a_sequence(node, c_program, tmp_path, a
 
 
 async def test_string_is_rejected_as_a_host_directory(node):
-    with pytest.raises(LocalError, match="give a Dir, or a Path"):
+    with pytest.raises(LocalError, match="pass a Dir, or a Path"):
         await node.spawn(HELLO, dirs={"/data": "data"})
 
 

@@ -228,7 +228,7 @@ def test_advance_is_rejected_with_async_storage_writes():
     node = Node(async_storage_writes=True)
     node.raw.ready()
     node.raw.ready()
-    with pytest.raises(LocalError, match="step the responses"):
+    with pytest.raises(LocalError, match="pass the storage responses to step"):
         node.raw.advance()
 
 

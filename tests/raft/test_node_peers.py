@@ -143,7 +143,7 @@ async def test_log_failure_during_receive_stops_the_member_without_leaking_detai
         now = victim.status()
         victim._store.error = secret
         append = Message(MessageType.APP, victim.id, 9, now.term + 1, log_term=now.term, index=now.committed)
-        with pytest.raises(NodeFailedError, match="has failed; ask another one") as caught:
+        with pytest.raises(NodeFailedError, match="has failed; ask another member") as caught:
             victim.receive(encode_batch([append]))
         assert str(secret) not in str(caught.value)
         await victim.stopped()
@@ -162,7 +162,7 @@ async def test_log_failure_during_transfer_does_not_leak_details(secret, monkeyp
         leader = next(node for node in group.nodes.values() if node.member.is_leader())
         other = next(node for node in group.nodes.values() if node is not leader)
         monkeypatch.setattr(RawNode, "transfer_leader", read_the_log)
-        with pytest.raises(NodeFailedError, match="ask another one") as caught:
+        with pytest.raises(NodeFailedError, match="ask another member") as caught:
             await leader.transfer(other.id, timeout=30)
         assert str(secret) not in str(caught.value)
         await until(lambda: leader.failure is not None)

@@ -246,7 +246,7 @@ async def test_limits_are_saved_and_can_only_be_lowered(node):
         async with node.interpreter(start=saved, **given):
             pass
 
-    with pytest.raises(LocalError, match="memory=134217728, which can only be lowered"):
+    with pytest.raises(LocalError, match="memory=134217728, and this limit can only be lowered"):
         await begin(limits=Limits(memory="256MiB"))
     with pytest.raises(LimitError, match="MiB of memory, and the limit is 64 MiB"):
         await begin(limits=Limits(memory="64MiB"))

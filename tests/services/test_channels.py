@@ -221,7 +221,7 @@ async def test_batched_unacknowledged_values_of_a_dead_receiver_are_redelivered(
         await channel.send(value)
     receiving = (await Receivable(hook_of(there.capability)).receiving()).receiving
     assert [(await receiving.next(number=n)).value.as_text() for n in (1, 2, 3)] == ["a", "b", "c"]
-    with pytest.raises(RemoteError, match="accept or reject its value first"):
+    with pytest.raises(RemoteError, match="accept or reject the value from that call first"):
         await receiving.next(number=3)
     await receiving.settle(accepted=[2, 7], rejected=[3])
     assert await channel.receive() == "c"

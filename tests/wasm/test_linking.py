@@ -125,7 +125,7 @@ def test_libraries_share_named_tags_but_not_private_ones():
     assert places.exports.keys() >= {each.name for each in (*defining.imports, *importing.imports)}
     compiles(defining)
     conflicting = [library('(tag (export "error"))'), library('(import "env" "error" (tag (param i32)))')]
-    with pytest.raises(UnlinkableError, match="its tag error has another type"):
+    with pytest.raises(UnlinkableError, match="its tag error has a different type"):
         Layout(empty_interpreter(), conflicting)
 
 

@@ -259,7 +259,7 @@ WRONG = {
     EMPTY + b"\1\1\0\1\1\0": (MalformedModuleError, "twice or out of order"),
     EMPTY + b"\2\1\0\1\1\0": (MalformedModuleError, "twice or out of order"),
     EMPTY + b"\1\2\1\x60": (MalformedModuleError, "type section ends inside"),
-    EMPTY + b"\1\2\0\0": (MalformedModuleError, "1 bytes too many"),
+    EMPTY + b"\1\2\0\0": (MalformedModuleError, "1 unexpected trailing bytes"),
     EMPTY + b"\1\4\1\x61\0\0": (MalformedModuleError, "form 0x61"),
     EMPTY + b"\1\5\1\x60\1\x01\0": (MalformedModuleError, "value type 0x01"),
     EMPTY + b"\1\6\xff\xff\xff\xff\x7f\0": (MalformedModuleError, "more than 32 bits"),

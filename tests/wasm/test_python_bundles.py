@@ -216,7 +216,9 @@ def test_folder_requirements_are_found(app, files, source, requirements):
 )
 def test_requirements_that_need_a_build_are_refused(app, line):
     folder = app({"requirements.txt": f"tiny\n{line}  # why\n", "more.txt": "tiny\n./x\n-r requirements.txt"})
-    with pytest.raises(BundleError, match="which is not a wheel, and making one runs its code"):
+    with pytest.raises(
+        BundleError, match="which is not a wheel, and building a wheel would run the package's code"
+    ):
         read_dependencies(folder)
 
 
@@ -375,6 +377,8 @@ def test_optional_native_speedups_are_omitted(accelerated):
 def test_hash_pin_on_a_stripped_package_is_refused(accelerated):
     (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{'0' * 64}\n")
     with pytest.raises(
-        BundleError, match="markupsafe is used without its native code, which changes its hash"
+        BundleError,
+        match="markupsafe is used without its native code, so the wheel differs from the published one "
+        "and has a different hash",
     ):
         build(accelerated)

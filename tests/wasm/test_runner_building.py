@@ -68,7 +68,7 @@ async def test_cancellation_kills_a_running_builder(builder):
 
 async def test_builder_failure_includes_its_output(builder):
     folder = builder("echo no such world >&2; exit 3")
-    with pytest.raises(BrokenError, match="failed with 3: no such world"):
+    with pytest.raises(BrokenError, match="failed with exit code 3: no such world"):
         await runner._run_builder(folder, folder / "out")
 
 

@@ -92,7 +92,7 @@ async def test_function_is_suspended_at_each_wait_and_resumes_with_the_answer(no
     for source, why in (("x = 1", "defines no function"), ("def f(:", "error in line 1")):
         with pytest.raises(LocalError, match=why):
             await functions.start(source)
-    with pytest.raises(LocalError, match="may be gone"):
+    with pytest.raises(LocalError, match="may no longer exist"):
         await functions.start(refund, [], capabilities={"shop": shop})
 
 

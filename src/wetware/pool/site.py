@@ -153,7 +153,9 @@ class PoolSite:
                 raise NodeLostError(f"the node was lost: {error}", node=process.node.name) from None
             await asyncio.wait(reading)
             said = "".join(printed)[:MAX_OUTPUT_CHARACTERS].rstrip()
-            raise RemoteError(f"the program cannot serve: {reason}" + (f"\n{said}" if said else "")) from None
+            raise RemoteError(
+                f"the program cannot serve requests: {reason}" + (f"\n{said}" if said else "")
+            ) from None
         except BaseException:
             await _kill_replica(process)
             raise

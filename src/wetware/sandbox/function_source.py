@@ -69,7 +69,10 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
         node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
     )
     if defined.decorator_list:
-        raise LocalError(f"{name} has a decorator, which cannot be sent: pass an undecorated function")
+        raise LocalError(
+            f"{name} has a decorator, and decorators cannot be sent to the sandbox: pass an undecorated "
+            "function"
+        )
     if outer := function.__code__.co_freevars:
         raise LocalError(f"{name} uses {outer[0]!r} from an enclosing function: pass it in `values`")
     flags = __future__.annotations.compiler_flag
@@ -77,8 +80,8 @@ def source_of(function: Callable[..., Any], given: Collection[str] = ()) -> str:
     missing = _names(compiled) - {name, *given, *dir(builtins)}
     if missing := missing & (function.__globals__.keys() | _names(compiled, nested=False)):
         raise LocalError(
-            f"{name} uses {min(missing)!r} from its module, which is not sent: import or define it in the "
-            "function, or pass it in `values` or `capabilities`"
+            f"{name} uses {min(missing)!r} from its module, but the module is not sent to the sandbox: "
+            "import or define it in the function, or pass it in `values` or `capabilities`"
         )
     return source
 

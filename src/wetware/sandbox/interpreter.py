@@ -103,7 +103,7 @@ class Interpreter:
         check_names(spec, RunSpec, "interpreter")
         self._idle = _seconds("idle", idle)
         if "stdin" in spec:
-            raise LocalError("each snippet has its own stdin: give it to `run`")
+            raise LocalError("each snippet has its own stdin: pass `stdin` to `run` instead")
         if "on_output" in spec:
             raise LocalError("an interpreter does not support on_output: read the output from each result")
         self._node = node
@@ -112,7 +112,10 @@ class Interpreter:
         if start is not None:
             for name in _FIXED_AT_CREATION:
                 if spec.get(name):
-                    raise LocalError(f"cannot change {name} of a saved session: pass them when it is created")
+                    raise LocalError(
+                        f"cannot change {name} of a saved session: pass this option when you create the "
+                        "session"
+                    )
         self._limits = Limits.of(spec.get("limits"))
         self._granted_capabilities = [
             *(spec.get("capabilities") or {}).values(),

@@ -178,8 +178,8 @@ async def _start_program(
     # Use a list to pop every option: `any` over a generator would stop at the first one that is set.
     if any([options.pop(name, None) for name in _SOURCE_ONLY_ARGUMENTS]):  # noqa: C419
         raise LocalError(
-            "only Python source takes values, files, packages and imports; a program has arguments, stdin "
-            "and dirs"
+            "only Python source takes values, files, packages and imports; other programs take arguments, "
+            "stdin and dirs"
         )
     options |= {"limits": limits, "stdin": as_bytes(options.get("stdin", b""))}
     process = await _spawn_method(node, on_output)(program, stdout="pipe", stderr="pipe", **options)
@@ -253,7 +253,7 @@ def initial_request(token: str, options: dict[str, Any]) -> dict[str, object]:
     files = {name: as_bytes(content) for name, content in (options.pop("files", None) or {}).items()}
     if (size := sum(map(len, files.values()))) > MAX_FILE_BYTES:
         raise LimitError(
-            f"the files are too large: {size} bytes (maximum {MAX_FILE_BYTES}); use `dirs` for more",
+            f"the files are too large: {size} bytes (maximum {MAX_FILE_BYTES}); use `dirs` for larger data",
             limit="files",
             used=size,
             allowed=MAX_FILE_BYTES,

@@ -208,7 +208,7 @@ def reserve_volume(name: str, path: Path | str, away_from: Iterable[Path] = ()) 
     for kept in (*_user_private_directories(), *away_from):
         if paths_overlap(root, kept):
             raise LocalError(
-                f"cannot use {path} as a volume: programs could access {kept}, which nodes rely on"
+                f"cannot use {path} as a volume: programs could access {kept}, and nodes rely on that path"
             )
     if not CAN_LOCK:  # pragma: no cover - not on this system
         yield VolumeServer(root)

@@ -129,7 +129,10 @@ class SiteFacade(Site_Server):
     @property
     def _site(self) -> Site:
         if self._leader is None or self._leader.site is None:
-            raise LocalError("no application is running here: spawn one with this site as `serve`")
+            raise LocalError(
+                "no application is running here: spawn an application, and pass this site as the `serve` "
+                "argument"
+            )
         return self._leader.site
 
     async def url(self, *, context: Any) -> Any:

@@ -81,7 +81,9 @@ class ServingExtension(Extension):
         dirs: Any = plan.get("dirs", ())  # a request over RPC has them as `Directory` objects
         if address.settings.processes > 1 and any(directory.writable for directory in dirs):
             address.close()
-            raise LocalError("a writable directory cannot be shared: use one process, or make it read-only")
+            raise LocalError(
+                "a writable directory cannot be shared: use one process, or make the directory read-only"
+            )
         leader = self.sites.open(address, plan)
         site.set_leader(leader)
         return leader

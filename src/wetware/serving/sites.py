@@ -112,7 +112,7 @@ class Sites:
         """
         try:
             if not plan["program"].serves:
-                raise LocalError("only Python programs can serve HTTP; run this one without an address")
+                raise LocalError("only Python programs can serve HTTP; run this program without an address")
             if plan.get("stdin", "closed") != "closed":
                 raise LocalError("a web application cannot have stdin: several processes may run it")
             own: SpawnPlan = {**plan, "program": address.leader, "stdin": "pipe", "channel": "none"}

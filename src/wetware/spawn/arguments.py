@@ -57,9 +57,7 @@ def _check_dirs(given: Any) -> None:
         raise LocalError(f"dirs must be a list of directories, not {given!r}")
     for directory in given:
         if isinstance(directory, str | Path):
-            raise LocalError(
-                f"a directory needs a path in the program: use dirs=[Dir({str(directory)!r}, '/data')]"
-            )
+            raise LocalError(f"a directory needs a mount point: use dirs=[Dir({str(directory)!r}, '/data')]")
     if (pair := find_duplicate_mount(given)) is not None:
         raise LocalError(f"two directories are mounted at {pair[0].guest}; give each its own path")
 

@@ -108,7 +108,7 @@ def _convert_items(value: list[Any], concrete: type, inner: tuple[Any, ...], nam
 def _convert_fields(value: Any, concrete: Any, name: str) -> Any:
     declared = typing.get_type_hints(concrete)
     if not isinstance(value, dict) or value.keys() - declared.keys():
-        raise TypeError(f"{name} must be a mapping of {', '.join(declared)}")
+        raise TypeError(f"{name} must be a mapping with the keys {', '.join(declared)}")
     fitted = {key: _convert(item, declared[key], f"{name}.{key}") for key, item in value.items()}
     if dataclasses.is_dataclass(concrete):
         return concrete(**fitted)  # type: ignore[operator]  # it is a class

@@ -98,7 +98,7 @@ class Limits:
             return limits
         names = cls.__dataclass_fields__.keys()
         if unknown := limits.keys() - names:
-            raise LocalError(f"there is no limit {min(unknown)!r}; there are {', '.join(names)}")
+            raise LocalError(f"there is no limit {min(unknown)!r}; the valid limits are {', '.join(names)}")
         return cls(**limits)
 
     def __post_init__(self) -> None:

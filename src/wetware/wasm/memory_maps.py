@@ -64,7 +64,8 @@ class MemoryMapBudget:
             if self.used + count > self.allowed:
                 raise LimitError(
                     f"live processes hold {self.used} of the {self.allowed} memory maps that this system "
-                    f"allows, and the new process needs {count}; end some, or raise vm.max_map_count",
+                    f"allows, and the new process needs {count}; end some processes, or raise "
+                    "vm.max_map_count",
                     limit="maps",
                     used=self.used + count,
                     allowed=self.allowed,

@@ -81,8 +81,8 @@ class NodeMemory:
             if wanted > self.allowed:
                 raise LimitError(
                     f"live processes hold {format_size(self.committed)} of this node's memory limit of "
-                    f"{format_size(self.allowed)}, and this one needs {format_size(count)}; end some, "
-                    "or raise the limit of the node",
+                    f"{format_size(self.allowed)}, and this process needs {format_size(count)}; end some "
+                    "processes, or raise the limit of the node",
                     limit=NODE_MEMORY,
                     used=wanted,
                     allowed=self.allowed,

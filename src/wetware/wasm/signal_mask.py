@@ -127,4 +127,6 @@ def check_headroom() -> None:
         sys._getframe(sys.getrecursionlimit() - HEADROOM_FRAMES)  # noqa: SLF001 - the one way to ask without recursing
     except ValueError:
         return  # the stack is not that deep
-    raise RecursionError("the call stack is too deep to start a process; spawn it from a task of its own")
+    raise RecursionError(
+        "the call stack is too deep to start a process; spawn the process from a separate task"
+    )

@@ -375,7 +375,8 @@ def _build_definition(
     if "secrets" in spec:
         raise LocalError(
             "a function cannot take `secrets`, since its memory is saved unencrypted: use "
-            "`secret_headers`, which it never sees, or let it call an object that holds them"
+            "`secret_headers`, whose values the function never sees, or let the function call an object "
+            "that holds the secrets"
         )
     stored = stored_spec(spec, FunctionSpec, method)
     variables = [*(spec.get("capabilities") or ()), *(stored.get("values") or ()), *BUILT_IN_NAMES]

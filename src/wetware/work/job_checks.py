@@ -49,7 +49,8 @@ def check_key(queue: str, key: object, *, reserve: int = 0) -> None:
         raise LocalError(f"invalid job key {key!a}: it contains a zero byte")
     if size > (maximum := MAX_KEY_BYTES - len(queue.encode()) - reserve):
         raise LocalError(
-            f"the key {key[:40]!r}… is too long: {size} bytes (maximum {maximum}); put long data in the item"
+            f"the key {key[:40]!r}… is too long: {size} bytes (maximum {maximum}); put long data in the "
+            "job's item instead"
         )
 
 

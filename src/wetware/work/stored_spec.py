@@ -62,8 +62,8 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
     for name in ("http", "tcp", "executor", "cap_store", "on_output"):
         if name in spec:
             raise LocalError(
-                f"durable work cannot take `{name}`, since it may run when this program has "
-                "exited: use `network=True` or `capabilities` instead"
+                f"durable work cannot take `{name}`, since the work may run after this program has exited: "
+                "use `network=True` or `capabilities` instead"
             )
     spec = with_current_names(spec, {"patience": "call_timeout"})
     check_names(spec, declared, function)
@@ -134,8 +134,9 @@ def _check_objects(objects: Mapping[str, object]) -> None:
     for variable, name in objects.items():
         if not isinstance(name, str):
             raise LocalError(
-                f"cannot store the capability {variable!r}, which may be gone when it is called: offer it "
-                f"with `cap_store.set('cluster/{variable}', wetware.exported(...))`, and pass that name"
+                f"cannot store the capability {variable!r}, since it may no longer exist when the work "
+                f"calls it: offer it with `cap_store.set('cluster/{variable}', wetware.exported(...))`, and "
+                "pass that name"
             )
 
 

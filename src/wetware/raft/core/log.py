@@ -225,8 +225,9 @@ class Log:
             return
         if index > self.last_index:
             raise LostEntriesError(
-                f"the leader expects entry {index} on this node, but the local log ends at {self.last_index}:"
-                " it was damaged, truncated or emptied; remove this node and let it join under a new id"
+                f"the leader expects entry {index} on this node, but the local log ends at "
+                f"{self.last_index}: the log was damaged, truncated or emptied; remove this node and let it "
+                "join under a new id"
             )
         self.committed = index
 

@@ -459,7 +459,8 @@ class RawNode:
         """
         if not self._advancing:
             raise LocalError(
-                "no Ready is outstanding; with asynchronous storage writes, step the responses instead"
+                "no Ready is outstanding; with asynchronous storage writes, pass the storage responses to "
+                "step() instead"
             )
         self._advancing = False
         steps, self._on_advance = self._on_advance, []

@@ -470,7 +470,8 @@ class DurableLog:
             raise CompactedError(f"the log is already compacted up to index {self._index.before}")
         if index > self.snapshot_index:
             raise LocalError(
-                f"the snapshot covers entries up to {self.snapshot_index}, not {index}: take one first"
+                f"the snapshot covers entries up to {self.snapshot_index}, not {index}: take a newer "
+                "snapshot first"
             )
         self._index.drop_through(index)
         self._drop_segments()

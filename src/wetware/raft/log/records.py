@@ -108,7 +108,9 @@ def encode_batch(
     for position, (kind, type_, term, index, payload) in enumerate(records):
         size = len(payload)
         if size > _MAX_PAYLOAD:
-            raise LocalError(f"an entry of {size} bytes is too large for the log: split it below 2 GiB")
+            raise LocalError(
+                f"an entry of {size} bytes is too large for the log: split it into entries smaller than 2 GiB"
+            )
         here = offset + len(out)
         body = _RECORD.pack(salt, 0, prev, size, batch, kind, type_, position == final, term, index)
         prev = crc32(payload, crc32(memoryview(body)[_PREV_OFFSET:], (salt + here) & 0xFFFF_FFFF))

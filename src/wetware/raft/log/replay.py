@@ -200,7 +200,8 @@ class _Replayer:
             raise CorruptLogError(
                 segment_name(sequence),
                 0,
-                f"entries {index.first} to {index.last} exist, the snapshot is at {covered}: missing files",
+                f"the log has entries {index.first} to {index.last}, but the snapshot is at index "
+                f"{covered}: missing files",
             )
         if not self._base_known:
             if index.before == covered:

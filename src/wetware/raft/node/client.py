@@ -103,8 +103,8 @@ class RaftClient:
             outcome, result = await self._retry_on_members(ask, timeout)
         except TimeoutError:
             raise OutcomeUnknownError(
-                "the deadline passed before any member answered: whether the command takes effect is not "
-                "known"
+                "the deadline passed before any member answered: it is unknown whether the command will "
+                "take effect"
             ) from None
         finally:
             session.answered(sequence)

@@ -98,12 +98,12 @@ class ItemMap:
         at = 0
         while at < len(data):
             if at + _SIZES.size > len(data):
-                raise RemoteError("a snapshot of items is truncated")
+                raise RemoteError("the state machine's snapshot is truncated")
             key_size, value_size = _SIZES.unpack_from(data, at)
             at += _SIZES.size
             middle, end = at + key_size, at + key_size + value_size
             if end > len(data):
-                raise RemoteError("a snapshot of items is truncated")
+                raise RemoteError("the state machine's snapshot is truncated")
             values[data[at:middle]] = data[middle:end]
             at = end
         self.values = values

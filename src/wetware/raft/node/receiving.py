@@ -98,6 +98,6 @@ class ReceivingRuntime(MemberRuntime):
             raise
         except Exception as error:  # noqa: BLE001 - invariant 1
             self._fail(error)
-            raise NodeFailedError(f"member {self.id} has failed; ask another one") from None
+            raise NodeFailedError(f"member {self.id} has failed; ask another member") from None
         finally:
             self._wake()

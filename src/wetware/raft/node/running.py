@@ -92,7 +92,10 @@ class MemberRuntime:
         self._store: Store = MemoryLog() if store is None else store
         if founders and not self._store.last_index():
             if node_id not in founders:
-                raise LocalError(f"member {node_id} is not a founder; start it without founders, then add it")
+                raise LocalError(
+                    f"member {node_id} is not a founder of the group; start it without `founders`, then add "
+                    "it to the group"
+                )
             self._bootstrap_cluster(founders)
         self.member = Member(
             node_id,
@@ -428,9 +431,9 @@ class MemberRuntime:
 
     def _check_running(self) -> None:
         if self.failure is not None:
-            raise NodeFailedError(f"member {self.id} has failed; ask another one")
+            raise NodeFailedError(f"member {self.id} has failed; ask another member")
         if self._ended or self._group is None:
-            raise StoppedError(f"member {self.id} is not running; ask another one")
+            raise StoppedError(f"member {self.id} is not running; ask another member")
 
     def _deadline(self, timeout: float | None) -> float:
         return self._loop.time() + (self.options.timeout if timeout is None else timeout)

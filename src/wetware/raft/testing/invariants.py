@@ -70,7 +70,9 @@ class Invariants:
         if known == node_id:
             return
         if known is not None:
-            raise ViolationError(f"election safety: nodes {known} and {node_id} both lead in term {term}")
+            raise ViolationError(
+                f"election safety: nodes {known} and {node_id} are both leaders in term {term}"
+            )
         self._leaders[term] = node_id
         index = self.last_committed
         while index in self._committed and self._committed[index][1] >= term:
@@ -80,8 +82,9 @@ class Invariants:
             found = log(index)
             if found not in {0, entry.term}:
                 raise ViolationError(
-                    f"leader completeness: node {node_id} leads in term {term} with term {found} at index"
-                    f" {index}, where an entry of term {entry.term} was committed in term {seen}"
+                    f"leader completeness: node {node_id} is the leader of term {term}, but lacks the "
+                    f"committed entry at index {index} (expected entry term: {entry.term}, found: {found}; "
+                    f"committed during term {seen})"
                 )
 
     def check_stored(self, node_id: int, before: int, entries: Sequence[Entry]) -> None:
@@ -93,8 +96,8 @@ class Invariants:
             known = self._entries.setdefault((entry.index, entry.term), (before, entry))
             if known[1] != entry or known[0] != before:
                 raise ViolationError(
-                    f"log matching: node {node_id} stores {entry} behind term {before}, another {known[1]}"
-                    f" behind {known[0]}"
+                    f"log matching: node {node_id} stores {entry} after an entry of term {before}, but "
+                    f"another node stores {known[1]} after an entry of term {known[0]}"
                 )
             before = entry.term
 
@@ -104,11 +107,16 @@ class Invariants:
             known = self._committed.get(entry.index)
             if known is None:
                 if entry.index > self.last_committed + 1 and self.last_committed:
-                    raise ViolationError(f"entry {entry.index} is committed before {self.last_committed + 1}")
+                    raise ViolationError(
+                        f"entry {entry.index} was committed before entry {self.last_committed + 1}"
+                    )
                 self._committed[entry.index] = (entry, term)
                 self.last_committed = max(self.last_committed, entry.index)
             elif known[0] != entry:
-                raise ViolationError(f"state-machine safety: {known[0]} was committed, and now {entry}")
+                raise ViolationError(
+                    f"state-machine safety: {known[0]} was committed, but now {entry} is committed at the "
+                    "same index"
+                )
             elif term < known[1]:
                 self._committed[entry.index] = (entry, term)
 
@@ -120,8 +128,8 @@ class Invariants:
             holders = [voter for voter in half if _contains_entry(logs.get(voter), index, term)]
             if half and len(holders) <= len(half) // 2:
                 raise ViolationError(
-                    f"quorum durability: index {index} counts as committed in term {term}, and of the voters"
-                    f" {half} only {holders} have it on disk"
+                    f"quorum durability: index {index} counts as committed in term {term}, but only the "
+                    f"nodes {holders} among the voters {half} have the entry on disk"
                 )
 
     def check_state_at(self, node_id: int, index: int, state: bytes) -> None:
@@ -139,7 +147,8 @@ class Invariants:
             return True
         if known != after:
             raise ViolationError(
-                f"node {node_id} goes from {before} to {after} at index {index}, another to {known}"
+                f"node {node_id} changed its membership from {before} to {after} at index {index}, but "
+                f"another node changed it to {known}"
             )
         return False
 

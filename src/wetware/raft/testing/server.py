@@ -119,8 +119,8 @@ class Server:
             found = log.observe(self.id, world.invariants, world.count)
             if found not in self._allowed:
                 raise ViolationError(
-                    f"durability: node {self.id} finds (term, vote, last entry, its term) {found} on disk"
-                    f" where it wrote one of {self._allowed}"
+                    f"durability: node {self.id} found {found} on disk, but wrote one of {self._allowed}; "
+                    "the fields are (term, vote, last index, last entry's term)"
                 )
             self.log = log
             if self._founding is not None and log.last_index() == 0:

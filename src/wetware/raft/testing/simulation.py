@@ -362,8 +362,8 @@ class Simulation:
         while self._convergence_problem():
             if self._now > limit:
                 raise self.failure(
-                    f"liveness: healed {CONVERGENCE_TIMEOUT // 100} ticks ago, "
-                    f"but {self._convergence_problem()}"
+                    f"liveness: the faults were healed {CONVERGENCE_TIMEOUT // 100} ticks ago, but "
+                    f"{self._convergence_problem()}"
                 )
             checked += 1
             if checked % 200 == 0:
@@ -395,7 +395,9 @@ class Simulation:
                 return f"node {server.id} has applied {server.applied}, the leader {leader.applied}"
         states = {server.state() for server in members}
         if len(states) > 1:
-            raise self.failure("state-machine safety: members applied the same entries but differ")
+            raise self.failure(
+                "state-machine safety: members applied the same entries, but their states differ"
+            )
         return ""
 
     def _check_histories(self) -> None:

@@ -51,7 +51,9 @@ class SavedSession:
         for field in fields(Limits):
             ceiling, wanted = getattr(self.limits, field.name), getattr(limits, field.name)
             if ceiling is not None and (wanted is None or wanted > ceiling):
-                raise LocalError(f"the saved session has {field.name}={ceiling}, which can only be lowered")
+                raise LocalError(
+                    f"the saved session has {field.name}={ceiling}, and this limit can only be lowered"
+                )
         return limits
 
 

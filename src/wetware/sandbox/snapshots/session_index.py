@@ -78,7 +78,9 @@ class SessionLock:
         self._file = path.open("wb")
         if not lock(self._file):
             self._file.close()
-            raise LocalError(f"the session {name!r} is in use: end it there, or fork it")
+            raise LocalError(
+                f"the session {name!r} is in use: close the interpreter that is using it, or fork the session"
+            )
 
     def release(self) -> None:
         """Release the lock."""

@@ -45,8 +45,8 @@ def blobs_of(session: Session) -> Blobs:
         if extra.name == "blobs":
             return Blobs(extra.client)
     raise LocalError(
-        "this session has no blobs: the node's policy must grant 'blobs', and a program's spawner must pass "
-        "them on"
+        "this session has no blobs capability: the node's policy must grant 'blobs', and a program's "
+        "spawner must pass the capability on"
     )
 
 

@@ -187,12 +187,16 @@ def _hash(path: Path, on_progress: Callable[[int], object] | None) -> tuple[os.s
         for offset in range(0, state.st_size, PIECE_BYTES):
             size = min(PIECE_BYTES, state.st_size - offset)
             if file.readinto(buffer[:size]) != size:
-                raise LocalError(f"{path} changed while it was being read: try again once it is stable")
+                raise LocalError(
+                    f"{path} changed while it was being read: try again when the file has stopped changing"
+                )
             hashes.append(digest_of(buffer[:size]))
             if on_progress is not None:
                 on_progress(size)
         if _size_and_mtime(os.fstat(file.fileno())) != _size_and_mtime(state):
-            raise LocalError(f"{path} changed while it was being read: try again once it is stable")
+            raise LocalError(
+                f"{path} changed while it was being read: try again when the file has stopped changing"
+            )
         return state, b"".join(hashes)
 
 

@@ -63,8 +63,9 @@ class InFlightBytes:
         """
         if limit is not None and size and (strict or self._size) and self._size + size > limit:
             raise LimitError(
-                f"an account may have {format_size(limit)} of blobs in transfer, or in use without a pin, on "
-                "this node: send less at a time, or ask the operator to raise the limit 'blobs'",
+                f"an account may have {format_size(limit)} of blobs on this node that are being "
+                "transferred, or are in use but not pinned: send less at a time, or ask the operator to "
+                "raise the limit 'blobs'",
                 limit=BLOBS,
                 used=self._size + size,
                 allowed=limit,
@@ -123,6 +124,6 @@ def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool
     if any(hold.owner == viewer.account or not viewer.account for hold in holds):
         raise LocalError(
             f"cannot remove the blob {cid}: a job, function, secret, saved session or key needs it; remove "
-            "that instead"
+            "the item that needs the blob instead"
         )
     raise LocalError(f"cannot remove the blob {cid}: it belongs to another account")

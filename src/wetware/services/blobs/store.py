@@ -124,7 +124,8 @@ class BlobStore:
             found = b""
         if found not in (b"", FORMAT):
             raise LocalError(
-                f"{self.root} was written by a later version of wetware: use that, or another directory"
+                f"{self.root} was written by a later version of wetware: upgrade wetware, or use another "
+                "directory"
             )
         for part in _SUBFOLDERS:
             (self.root / part).mkdir(mode=0o700, exist_ok=True)
@@ -403,7 +404,8 @@ class BlobStore:
             )
         if len(kept) >= (count := max(limit // DISK_BLOCK_BYTES, _MIN_BLOB_COUNT)):
             raise LimitError(
-                f"too many blobs on this node: a limit of {format_size(limit)} allows {count}; remove some",
+                f"too many blobs on this node: a limit of {format_size(limit)} allows {count} blobs; remove "
+                "some",
                 limit="blobs",
                 used=len(kept),
                 allowed=count,

@@ -236,7 +236,7 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
         BrokenError: a channel has no holder left at its other end, or a node is lost.
     """
     if not cases:
-        raise LocalError("select needs at least one case")
+        raise LocalError("select() needs at least one case")
     wanted = [_case_fields(case) for case in cases]
     first = cases[0] if isinstance(cases[0], Channel) else cases[0][0]
     call = Selectable(hook_of(first.capability)).select(cases=wanted, poll=not wait)

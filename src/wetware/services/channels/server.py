@@ -270,13 +270,16 @@ class _ReceivingServer(Receiving_Server):
     async def next(self, *, number: int, accepted: Sequence[int], context: Any) -> Any:
         self._accept(accepted)
         if number in self._items:
-            raise LocalError(f"the receive number {number} is in use: accept or reject its value first")
+            raise LocalError(
+                f"the id {number} is in use by an earlier receive call: accept or reject the value from "
+                "that call first"
+            )
         item = (await run(Case(self._channel))).item
         if item is None:
             return {}
         if number in self._items:  # two concurrent calls have chosen the same number
             resolve_outcomes(self._channel.requeue(item))
-            raise LocalError(f"the receive number {number} is in use by a concurrent call")
+            raise LocalError(f"the id {number} is in use by a concurrent receive call")
         self._items[number] = item
         return item.value
 
@@ -316,7 +319,7 @@ class _SelectMixin:
 
     async def select(self, *, cases: Sequence[Selectable_Case], poll: bool, context: Any) -> Any:
         if not 0 < len(cases) <= MAX_CASES:
-            raise LocalError(f"select needs 1 to {MAX_CASES} cases, not {len(cases)}")
+            raise LocalError(f"select() needs 1 to {MAX_CASES} cases, not {len(cases)}")
         wanted: list[Case[Any]] = []
         for case in cases:
             sends = case.channel.which == "send"

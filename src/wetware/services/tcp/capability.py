@@ -91,7 +91,7 @@ class TcpConnection(Connection_Server):
             raise LocalError("cannot write after the stream was ended")
         if len(content) > MAX_CHUNK_BYTES:
             raise LimitError(
-                f"write is too large (maximum {MAX_CHUNK_BYTES} bytes per call)",
+                f"the data to write is too large (maximum {MAX_CHUNK_BYTES} bytes per call)",
                 limit="write",
                 used=len(content),
                 allowed=MAX_CHUNK_BYTES,

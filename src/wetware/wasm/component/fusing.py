@@ -269,7 +269,10 @@ class _ComponentMerger:
     # --- rewritten definitions, each after its dependencies
     def _instance(self, old: int) -> int:
         if old in self.merged:
-            raise UnmergeableError("cannot merge an instance that is passed to another instance as a whole")
+            raise UnmergeableError(
+                "cannot merge a core instance: the whole instance is an instantiation argument of another "
+                "instance"
+            )
         if old not in self.instances:
             of = self.all.core_instances[old]
             if of.module is None:

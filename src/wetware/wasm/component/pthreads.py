@@ -386,7 +386,7 @@ def _state_offset(python: Buffer) -> int:
     found.append(cursor.byte())
     offset = cursor.signed(32)
     if found != [0x00, 0x23, 0x41] or bytes(python[cursor.pos : end]) != b"\x6a\x28\x02\x00\x0b":
-        raise UnmergeableError(f"{_STATE_GETTER} does not just load a variable")
+        raise UnmergeableError(f"{_STATE_GETTER} has unexpected code: it must only load a variable")
     return offset
 
 

@@ -153,7 +153,7 @@ class Layout:
                 kind = library.types[read_index(each.description[1:])]
                 if self.tags.setdefault(found[1], kind) != kind:
                     raise library.unlinkable_error(
-                        f"its tag {each.name} has another type than in other libraries"
+                        f"its tag {each.name} has a different type in other libraries"
                     )
                 library.imports[index] = Imported(*found, TAG, each.description)
             else:

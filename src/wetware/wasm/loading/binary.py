@@ -178,4 +178,4 @@ class Cursor:
     def expect_end(self) -> None:
         """Check that the range was read to its end."""
         if self.pos != self.end:
-            raise self.malformed_error(f"has {self.end - self.pos} bytes too many")
+            raise self.malformed_error(f"has {self.end - self.pos} unexpected trailing bytes")

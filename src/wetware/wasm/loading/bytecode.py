@@ -128,7 +128,7 @@ class BytecodeCache:
             return pinned.bytecode
         bytecode = self._idle.pop(cid, None)
         if bytecode is None:
-            raise NotCachedError(f"bytecode for cid {cid} not found; put it first")
+            raise NotCachedError(f"bytecode for cid {cid} not found; upload it first")
         self._pinned[cid] = _PinnedEntry(bytecode)
         self._pinned_bytes += len(bytecode)
         return bytecode
@@ -138,7 +138,7 @@ class BytecodeCache:
         if needed > self.max_bytes:
             raise LimitError(
                 f"a program of {size} bytes does not fit: {self._pinned_bytes} of {self.max_bytes} bytes of "
-                "the bytecode cache are held by running processes; raise the limit or end some",
+                "the bytecode cache are held by running processes; raise the limit or end some processes",
                 limit="bytecode-bytes",
                 used=needed,
                 allowed=self.max_bytes,
@@ -146,7 +146,7 @@ class BytecodeCache:
         if len(self._pinned) >= self.max_count:
             raise LimitError(
                 f"no room for another program: running processes hold all {self.max_count} slots of the "
-                "bytecode cache; raise the limit or end some",
+                "bytecode cache; raise the limit or end some processes",
                 limit="bytecode-count",
                 used=len(self._pinned) + 1,
                 allowed=self.max_count,

@@ -302,8 +302,8 @@ class _Child:
                 replied, code, message = await self._request(bytecode, output, allowance, compiler)
         except TimeoutError:
             raise CompileLimitError(
-                f"compiling it took longer than {allowance.seconds:g} seconds; "
-                "raise the limit (--compile-time), or strip it",
+                f"compiling it took longer than {allowance.seconds:g} seconds; raise the limit "
+                "(--compile-time), or strip the program",
                 limit="compile-seconds",
                 used=allowance.seconds,
                 allowed=allowance.seconds,
@@ -360,7 +360,7 @@ def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
     if code == -getattr(signal, "SIGXCPU", 0) and allowance.cpu_seconds:
         return CompileLimitError(
             f"compiling it took more than {allowance.cpu_seconds} seconds of CPU; "
-            "raise the limit (--compile-time), or strip it",
+            "raise the limit (--compile-time), or strip the program",
             limit="compile-cpu",
             used=allowance.cpu_seconds,
             allowed=allowance.cpu_seconds,
@@ -369,7 +369,7 @@ def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
     if code in {OUT_OF_MEMORY, -getattr(signal, "SIGKILL", 0)} or "memory allocation" in message:
         return CompileLimitError(
             f"compiling it took more than {allowance.memory_bytes} bytes of memory; "
-            "raise the limit, or strip it",
+            "raise the limit, or strip the program",
             limit="compile-memory",
             used=allowance.memory_bytes,
             allowed=allowance.memory_bytes,

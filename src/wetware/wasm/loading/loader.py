@@ -478,7 +478,7 @@ def _read(path: str) -> bytes:
         size = Path(path).stat().st_size
         if size > DEFAULT_MAX_MODULE_BYTES:
             raise ModuleTooLargeError(
-                f"{path} has {size} bytes; this node accepts {DEFAULT_MAX_MODULE_BYTES}",
+                f"{path} has {size} bytes; this node accepts at most {DEFAULT_MAX_MODULE_BYTES}",
                 limit="module-bytes",
                 used=size,
                 allowed=DEFAULT_MAX_MODULE_BYTES,

@@ -166,7 +166,7 @@ def read_memory_type(cursor: Cursor) -> MemoryType:
         exponent = cursor.unsigned()
         if exponent not in {0, 16}:
             raise cursor.malformed_error(
-                f"has a memory with pages of 2^{exponent} bytes, which are not known"
+                f"has a memory with pages of 2^{exponent} bytes, and that page size is not known"
             )
         page_size = 1 << exponent
     return MemoryType(minimum, maximum, bool(flags & 4), bool(flags & 2), page_size)

@@ -152,8 +152,9 @@ def _check_is_package(requirement: str, source: Path, folder: Path) -> None:
             wrong = (folder / place).is_dir() and (folder / place / _PROJECT).exists()
     if wrong:
         raise BundleError(
-            f"{source.name} names {named}, which is not a wheel, and making one runs its code: build it "
-            "(pip wheel --no-deps -w wheels …), and name the package"
+            f"{source.name} names {named}, which is not a wheel, and building a wheel would run the "
+            "package's code: build the wheel yourself (pip wheel --no-deps -w wheels …), and list the "
+            "package by name"
         )
 
 

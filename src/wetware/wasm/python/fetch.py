@@ -134,7 +134,7 @@ def _fetch(
     """Like `fetch`, with additional arguments for pip."""
     if find_spec("pip") is None:
         raise MissingPipError(
-            f"dependencies are fetched by pip, which {sys.executable} does not have: "
+            f"dependencies are fetched by pip, but {sys.executable} does not have pip; install it with: "
             f"{sys.executable} -m ensurepip"
         )
     wanted = list(needed.requirements)
@@ -163,8 +163,9 @@ def _fetch(
                 path.unlink()
     if code and known and "HASH" in said:
         raise BundleError(
-            f"{', '.join(sorted(known))} is used without its native code, which changes its hash: leave "
-            "out the hashes, or use a pure-Python package"
+            f"{', '.join(sorted(known))} is used without its native code, so the wheel differs from the "
+            "published one and has a different hash: remove the --hash options from the requirements, or "
+            "use a pure-Python package"
         )
     if code:
         raise _error_for_pip_failure(said, links, needed.folder, native)

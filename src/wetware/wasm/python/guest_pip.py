@@ -66,9 +66,9 @@ def _refuse_sources(*, index_only: bool) -> None:
 
     def prepare_wheel(self: Any, wanted: Any, *more: Any, **named: Any) -> Any:
         if not wanted.link.is_wheel:
-            raise failed(f"{wanted} is not a wheel, and making one runs its code")
+            raise failed(f"{wanted} is not a wheel, and building a wheel would run the package's code")
         if index_only and wanted.original_link is not None:
-            raise failed(f"{wanted} is given as a URL, but only packages from the index are allowed")
+            raise failed(f"{wanted} is given as a URL, but only packages from the package index are allowed")
         return prepare(self, wanted, *more, **named)
 
     preparer.prepare_linked_requirement = prepare_wheel

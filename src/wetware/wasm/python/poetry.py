@@ -49,7 +49,9 @@ def _convert_dependency(name: str, spec: Any) -> list[str]:
 
 def _version(name: str, text: str) -> str:
     if "|" in text:
-        raise ValueError(f"{name} = {text!r} has alternatives, which pip does not support: choose one")
+        raise ValueError(
+            f"{name} = {text!r} has alternatives, but pip supports only one version range: choose one"
+        )
     text = re.sub(r"([<>=!~^]+)\s+", r"\1", text.strip())
     return ",".join(part for each in re.split(r"[\s,]+", text) if (part := _convert_constraint(name, each)))
 

@@ -211,7 +211,9 @@ async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
         return packaged
     path = cache_path("runners", cid)
     if path is None:
-        raise BrokenError("native modules need a cache on disk, which cannot be used: see `ww doctor`")
+        raise BrokenError(
+            "native modules need a cache on disk, but the cache directory cannot be used: see `ww doctor`"
+        )
     if read_parts(path) is None:
         await obtain(compiler, linkage)
     return path
@@ -387,8 +389,8 @@ async def build() -> tuple[Cid, bytes]:
 async def _build(files: Mapping[str, bytes]) -> bytes:
     if command := how_to_install_builder():
         raise MissingBuilderError(
-            f"a Python program needs its interpreter built once, by the package {_BUILDER} {_SERIES}, "
-            f"which is not installed: {command}"
+            f"the interpreter for Python programs must be built once by the package {_BUILDER} {_SERIES}, "
+            f"but that package is not installed: {command}"
         )
     with tempfile.TemporaryDirectory(prefix="ww-runner-") as scratch:
         await asyncio.to_thread(_write_files, Path(scratch), files)
@@ -452,7 +454,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
         raise watching.result()
     if child.returncode:
         text = said.decode(errors="replace").strip()[:_MAX_MESSAGE]
-        raise BrokenError(f"{_BUILDER} failed with {child.returncode}: {text}")
+        raise BrokenError(f"{_BUILDER} failed with exit code {child.returncode}: {text}")
 
 
 async def _watch_size(child: asyncio.subprocess.Process, directory: Path) -> LimitError:

@@ -203,7 +203,7 @@ def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPage
             or (begin + count) * PAGE > memory
             or (first + count) * PAGE > sizes[pages_file(file)]
         ):
-            raise ValueError("a run of pages is empty, out of order or out of range")
+            raise ValueError("a range of memory pages is empty, out of order or out of range")
         end = begin + count
         pages.append((begin, count, file, first))
     return pages

@@ -165,8 +165,8 @@ def _unpack(content: bytes) -> dict[str, bytes]:
         size = sum(entry.file_size for entry in entries)
         if len(entries) > MAX_FILES or size > MAX_BYTES:
             raise LimitError(
-                f"a wheel holds {len(entries)} files and {size} bytes; a bundle may have {MAX_FILES} and "
-                f"{MAX_BYTES}",
+                f"a wheel holds {len(entries)} files and {size} bytes; a bundle may have at most "
+                f"{MAX_FILES} files and {MAX_BYTES} bytes",
                 limit="bundle-bytes",
                 used=size,
                 allowed=MAX_BYTES,

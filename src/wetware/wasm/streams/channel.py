@@ -317,7 +317,9 @@ class Listener:
         return channel
 
     def read(self, _waker: Waker, _limit: int) -> bytes | None:
-        raise OSError(errno.ENOTCONN, "this is a listener: accept a connection and read from that")
+        raise OSError(
+            errno.ENOTCONN, "cannot read from a listener: accept a connection and read from the connection"
+        )
 
     def available(self, _waker: Waker) -> int | None:
         return None if self._channel is None else 1

@@ -59,7 +59,8 @@ def granted(dirs: Sequence[Directory] | Mapping[str, Any] | None) -> Sequence[Di
             found.append(Directory(given, path))
         else:
             raise LocalError(
-                f"{given!r} is not a directory for {path}: on this machine give a Dir, or a Path (read-only)"
+                f"{given!r} is not a directory for {path}: for a local process, pass a Dir, or a Path for "
+                "read-only access"
             )
     return found
 

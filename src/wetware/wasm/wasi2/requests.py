@@ -29,7 +29,7 @@ def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
     if content:
         output = caller.outputs.get(REQUESTS)
         if len(content) > MAX_WRITE_BYTES or not isinstance(output, Writer):
-            raise trap("this process was not asked to serve, or writes too much at once")
+            raise trap("this process was not asked to serve requests, or wrote too many bytes in one call")
         try:
             if output.write_beyond_capacity(caller, as_bytes(content)) is None:
                 return FLAGS[REFUSED]
@@ -42,7 +42,7 @@ def _serve(caller: Caller, content: str, interest: int, timeout: int) -> Any:
 def _finish_serve(caller: Caller, _content: str, interest: int, timeout: int) -> Any:
     source = caller.inputs.get(REQUESTS)
     if source is None:
-        raise trap("this process was not asked to serve")
+        raise trap("this process was not asked to serve requests")
     content = source.read(caller, MAX_READ) if interest & READABLE else None
     ready = ready_events(caller, interest)
     if content is not None:

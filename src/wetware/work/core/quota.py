@@ -97,8 +97,8 @@ class WorkQuota:
         if growth > 0 and usage.total + growth > usage.quota:
             raise LimitError(
                 f"the work of the account {account} exceeds its quota of {usage.quota} bytes: it would use "
-                f"{usage.total + growth}: remove results (`ww job rm`), let them expire (`keep`), or ask "
-                f"the node's operator to raise the limit {JOBS!r} in its policy",
+                f"{usage.total + growth} bytes; remove results (`ww job rm`), let them expire (`keep`), or "
+                f"ask the node's operator to raise the limit {JOBS!r} in its policy",
                 limit=JOBS,
                 used=usage.total + growth,
                 allowed=usage.quota,

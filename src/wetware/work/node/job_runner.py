@@ -355,7 +355,8 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
     arguments = [item] if isinstance(item, str) else item
     if not (isinstance(arguments, list) and all(isinstance(each, str) for each in arguments)):
         raise LocalError(
-            "invalid job item: a program file gets it as its arguments, so use a string or a list of strings"
+            "invalid job item: a program file receives the item as its command-line arguments, so use a "
+            "string or a list of strings"
         )
     with tempfile.TemporaryDirectory(prefix="ww-job-") as folder:
         program = Path(folder, f"job{use.suffix}")

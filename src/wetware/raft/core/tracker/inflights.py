@@ -47,7 +47,9 @@ class Inflights:
     def add(self, index: int, size: int) -> None:
         """Record an in-flight append that ends at `index` and has `size` bytes of data."""
         if self.full:
-            raise InternalError(f"an append up to index {index} was sent although the window is full")
+            raise InternalError(
+                f"an append up to index {index} was sent although the window of in-flight messages is full"
+            )
         self._window.append((index, size))
         self._bytes += size
 

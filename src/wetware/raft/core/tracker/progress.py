@@ -169,7 +169,7 @@ class Progress:
             if count:
                 self.flow_paused = True
         else:
-            raise InternalError("an append was sent to a follower that waits for a snapshot")
+            raise InternalError("an append was sent to a follower that is waiting for a snapshot")
         self.sent_commit = commit
 
     def can_bump_commit(self, commit: int) -> bool:

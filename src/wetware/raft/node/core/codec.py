@@ -187,7 +187,7 @@ def _check_addresses(self_id: int, to: int, sender: int, peer: int | None) -> No
     if to != self_id:
         raise ProtocolError(f"a message for member {to} arrived at member {self_id}")
     if sender in (0, self_id) or is_local_target(sender):
-        raise ProtocolError(f"a message names {sender} as its sender, which is not a valid peer")
+        raise ProtocolError(f"a message names {sender} as its sender, but that id is not a valid peer")
     if peer is not None and sender != peer:
         raise ProtocolError(f"a message names {sender} as its sender but came from member {peer}")
 

@@ -168,7 +168,7 @@ class Member(ApplyMixin):
 
     def _check_member(self) -> None:
         if self.removed:
-            raise RemovedError("this member was removed from its group; ask another one")
+            raise RemovedError("this member was removed from its group; ask another member")
 
     def put(self, token: Any, item: Item, deadline: float) -> None:
         """Propose an item. The outcome, an `Answer`, is later returned with `token` by `take_outcomes`.
@@ -435,7 +435,7 @@ class Member(ApplyMixin):
         self._end("this member has failed", NodeFailedError)
 
     def _end(self, reason: str, kind: Callable[[str], WetwareError]) -> None:
-        error = kind(f"{reason}; ask another one")
+        error = kind(f"{reason}; ask another member")
         self._outcomes += self.proposals.fail(reason, lambda: error)
         self._finish(self.reads.fail(), error)
         self.changes.fail(error)

@@ -137,8 +137,8 @@ class Secrets:
             if not any(entry.overlaps(other) for other in granted.entries):
                 hosts = ", ".join(map(str, granted.entries)) or "nothing"
                 raise LocalError(
-                    f"a secret header is configured for {entry}, which is not among the granted hosts: "
-                    f"{hosts}"
+                    f"a secret header is configured for {entry}, but that host is not among the granted "
+                    f"hosts: {hosts}"
                 )
 
     def __repr__(self) -> str:
