@@ -10,7 +10,7 @@ from wetware.cluster.core.anti_entropy import BUCKETS, MAX_MEMBERS_PER_MESSAGE
 from wetware.cluster.core.gossip import Gossip
 from wetware.cluster.core.indirect_probes import MAX_PROBE_SUBJECTS
 from wetware.cluster.core.messages import (
-    MAX_BEATS,
+    MAX_HEARTBEATS_PER_MESSAGE,
     BucketMembers,
     Digest,
     Joined,
@@ -222,7 +222,7 @@ def test_message_sizes_are_bounded():
     out = made.receive(peer(100), BucketMembers(tuple(range(BUCKETS)), ()), 0.2)
     news = sent(out, News)
     assert sum(len(m.beats) for _, m in news) == 801
-    assert all(len(m.beats) <= MAX_BEATS for _, m in news)
+    assert all(len(m.beats) <= MAX_HEARTBEATS_PER_MESSAGE for _, m in news)
 
 
 @pytest.mark.parametrize(

@@ -201,7 +201,7 @@ def test_number_of_threads_is_limited(start, monkeypatch):
 
 def test_threads_leave_memory_maps_for_processes(start, monkeypatch):
     monkeypatch.setattr(
-        MEMORY_MAP_BUDGET, "allowed", int((MEMORY_MAP_BUDGET.used + 22) / threads.MAX_SHARE_OF_MAPS)
+        MEMORY_MAP_BUDGET, "allowed", int((MEMORY_MAP_BUDGET.used + 22) / threads.MAX_MEMORY_MAP_FRACTION)
     )
     assert start(f"(loop $again (br_if $again {SPAWN})) {WAIT}", FOREVER).threads.count == 4
 

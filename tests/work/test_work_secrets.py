@@ -75,10 +75,10 @@ async def test_rotation_deletes_the_blob_that_old_log_entries_could_decrypt(tmp_
         lost, old = [Envelope.read(item.value) async for item in secrets.records(ME).items()]
         store = (await node.guests.blobs.ensure_open()).store
         store.remove(BlobCid.parse(lost.blob))  # this must not stop the rotation of the other secret
-        assert await secrets.count_sealed_with({OLD.id}) == 2
+        assert await secrets.count_secrets_using_keys({OLD.id}) == 2
         cluster.use_ring(KeyRing([NEW, OLD]))
         await until(lambda: BlobCid.parse(old.blob) not in store.cids())
-        assert await secrets.count_sealed_with({OLD.id}) == 1
+        assert await secrets.count_secrets_using_keys({OLD.id}) == 1
         assert await secrets.value(ME, "mail") == VALUE
         await node.secrets.remove("mail")
         assert store.cids() == []

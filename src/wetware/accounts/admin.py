@@ -155,7 +155,7 @@ class AccountsServer(Accounts_Server):
         self._require_operator()
         if not self._store.exists:
             return {"count": 0}
-        return {"count": await self._secrets.count_sealed_with({*map(bytes, keys)})}
+        return {"count": await self._secrets.count_secrets_using_keys({*map(bytes, keys)})}
 
 
 async def _delete_all(store: Store) -> None:

@@ -189,9 +189,9 @@ class _Function:
             self._end()
             return True
         # The loop then polls without blocking, runs any results of the workers, and calls this again.
-        return threads.are_running() and self._waits_long() and threads.end_idle_workers()
+        return threads.are_running() and self._has_only_long_waits() and threads.end_idle_workers()
 
-    def _waits_long(self) -> bool:
+    def _has_only_long_waits(self) -> bool:
         """Return whether the function waits only for answers, and for timers that are not due soon."""
         due = self._next_timer_time()
         return not (
@@ -204,7 +204,7 @@ class _Function:
     def _can_suspend(self) -> bool:
         """Return whether everything that the function is waiting for can be restored from a saved session."""
         # In this order, because a thread can schedule a callback and end between the two checks.
-        if threads.are_running() or not self._waits_long():
+        if threads.are_running() or not self._has_only_long_waits():
             return False
         if (
             self._suspend_blockers is None

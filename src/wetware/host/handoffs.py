@@ -78,9 +78,9 @@ class NodeHandoffs(GiverNetwork):
     def join(self, peers: Peers) -> None:
         """Enable handoff on every future connection of this node."""
         self._peers = peers
-        peers.admitted = self._admitted
+        peers.admitted = self._on_peer_admitted
 
-    def _admitted(self, peer: PeerId, connection: Connection, is_node: bool) -> None:
+    def _on_peer_admitted(self, peer: PeerId, connection: Connection, is_node: bool) -> None:
         self.attach(connection, peer.binary, peer_accepts=is_node)
         if not is_node and isinstance(connection.link, StreamLink):
             # Otherwise the holder of a proxied capability could not tell whose departure broke it.

@@ -81,7 +81,7 @@ class PrestartedProcesses:
         process: Process,
     ) -> Fiber:
         """Return the fiber for a new process: a matching pre-started one, or else a new one."""
-        if program.reads_first and wasi is not None and wasi.is_only(process.name):
+        if program.reads_first and wasi is not None and wasi.has_only_argument(process.name):
             wanted = program, limits.memory, process.name
             if wanted == self._last_request:
                 found = next((fiber for fiber in self._prestarted if fiber.state == "waiting"), None)

@@ -82,10 +82,10 @@ class HeldLock(HeldLease):
 
     async def lost(self) -> None:
         """Wait until the lock is no longer held, for example because its lease has expired."""
-        await _wait_while(self._store, self.key, self.token)
+        await _wait_while_key_exists(self._store, self.key, self.token)
 
 
-async def _wait_while(store: Store, key: str, version: int | None = None) -> None:
+async def _wait_while_key_exists(store: Store, key: str, version: int | None = None) -> None:
     """Wait while a key exists and, if `version` is given, has that version."""
     while True:
         state = await store.capability.get(keys=[key])
@@ -247,7 +247,7 @@ class Store:
             seconds: as for `lease`.
         """
         while True:
-            await _wait_while(self, key)
+            await _wait_while_key_exists(self, key)
             async with self.lease(seconds) as lease:
                 if won := await self.commit(expect={key: 0}, put={key: value}, lease=lease):
                     try:

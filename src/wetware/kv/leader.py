@@ -34,11 +34,11 @@ __all__ = ["Leader", "Neighbours"]
 
 _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the membership and the leases."""
-_REFUSAL_SECONDS: Final = 0.5
+_CONNECTION_REFUSED_SECONDS: Final = 0.5
 """A connection attempt that fails within this time counts as refused, meaning that the node has died."""
 REPLACE_AFTER_SECONDS: Final = 5.0
 """How long a member must be unreachable before a newly joined node may replace it."""
-_DETECTION_SECONDS: Final = 15.0
+_FAILURE_DETECTION_SECONDS: Final = 15.0
 """The maximum time that failure detection takes. A replacement node may join during this time."""
 _JOIN_BACKOFF_SECONDS: Final = 3.0
 
@@ -123,7 +123,7 @@ class Leader:
         free = [peer for peer, copy in copies.items() if copy.member not in status.voters]
         newest = max((self._arrival_times.get(peer, now) for peer in free), default=None)
         for member, since in self._silent_since.items():
-            replaceable = newest is not None and newest > since - _DETECTION_SECONDS
+            replaceable = newest is not None and newest > since - _FAILURE_DETECTION_SECONDS
             if (replaceable and now - since >= REPLACE_AFTER_SECONDS) or await self._was_wiped(
                 member, copies
             ):
@@ -189,7 +189,9 @@ class Leader:
                 member = await self._neighbours.member(peer)
             except WetwareError:
                 now = loop.time()
-                if not reached or now - started >= _REFUSAL_SECONDS:  # the home may only be partitioned
+                if (
+                    not reached or now - started >= _CONNECTION_REFUSED_SECONDS
+                ):  # the home may only be partitioned
                     expired = [number for number, lease in leases.items() if now - lost >= lease.seconds]
             else:
                 try:
@@ -201,4 +203,4 @@ class Leader:
                 with contextlib.suppress(WetwareError):
                     await self._engine.end(expired)
             else:
-                await asyncio.sleep(_REFUSAL_SECONDS)
+                await asyncio.sleep(_CONNECTION_REFUSED_SECONDS)

@@ -220,10 +220,10 @@ class LocalReplica:
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
             leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
             self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
-            self._admit_inherited()
+            self._admit_inherited_voters()
             self._neighbours.announce()
 
-    def _admit_inherited(self) -> None:
+    def _admit_inherited_voters(self) -> None:
         """Admit voters from before an upgrade that lack the `peering` grant, while they remain voters.
 
         See `core/inherited_voters.py`.
@@ -234,7 +234,7 @@ class LocalReplica:
                 peer: (store, member) for member, peer in self._inherited_voters.items() if member in voters
             }
 
-    def _record_inherited(self, store: str, neighbours: StoreNeighbours) -> None:
+    def _record_inherited_voters(self, store: str, neighbours: StoreNeighbours) -> None:
         recording = self._upgraded and RECORD_FROM_SECONDS <= neighbours.uptime <= RECORD_UNTIL_SECONDS
         if self._directory is None or self.engine is None or not (recording or self._inherited_voters):
             return
@@ -247,7 +247,7 @@ class LocalReplica:
         self._ever_granted_members |= {member for peer, member in claims.items() if peer in granted}
         voters = {*self.engine.node.status().voters} - self._ever_granted_members if recording else ()
         self._inherited_voters = select_inherited_voters(previous, voters, claims, granted)
-        self._admit_inherited()
+        self._admit_inherited_voters()
         if self._inherited_voters != previous:
             self._directory.save_inherited_voters(self._inherited_voters)
 
@@ -303,7 +303,7 @@ class LocalReplica:
         mine, neighbours, guard = self.state, self._neighbours, self.guard
         if mine is None or guard is None or neighbours is None:
             return
-        self._record_inherited(mine.store, neighbours)
+        self._record_inherited_voters(mine.store, neighbours)
         if guard.has_revoked_link:
             await self._apply_verdict(guard, None)
             return

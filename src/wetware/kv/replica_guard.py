@@ -178,10 +178,10 @@ class ReplicaGuard:
     async def _sync_history(self, peer: str, member: int) -> None:
         with contextlib.suppress(WetwareError, TimeoutError):
             async with asyncio.timeout(PROBE_TIMEOUT_SECONDS):
-                if await asyncio.shield(self._compare_quietly(peer, member)):
+                if await asyncio.shield(self._compare_ignoring_errors(peer, member)):
                     self._synced_replicas.add((peer, member))
 
-    async def _compare_quietly(self, peer: str, member: int) -> bool:
+    async def _compare_ignoring_errors(self, peer: str, member: int) -> bool:
         try:
             return await self._compare(peer, member)
         except WetwareError:

@@ -22,10 +22,10 @@ if TYPE_CHECKING:
 __all__ = ["read_transaction"]
 
 _U64: Final = Struct("<Q")
-_EXPECTED: Final = 0
-_PUTS: Final = 8
-_DELETES: Final = 16
-_BLOBS: Final = 24
+_EXPECTED_VERSIONS_OFFSET: Final = 0
+_PUTS_OFFSET: Final = 8
+_DELETES_OFFSET: Final = 16
+_BLOBS_OFFSET: Final = 24
 """Byte offsets in the pointer section."""
 
 
@@ -44,7 +44,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
     depth: int = message._d - 1  # noqa: SLF001
     data: int = message._o  # noqa: SLF001
     expected: dict[str, int] = {}
-    found = _list(message, _EXPECTED)
+    found = _list(message, _EXPECTED_VERSIONS_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
@@ -54,7 +54,7 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             expected[key] = _U64.unpack_from(s, o)[0] if size >= 8 else 0
             o += step
     puts: dict[str, bytes] = {}
-    found = _list(message, _PUTS)
+    found = _list(message, _PUTS_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
@@ -65,14 +65,14 @@ def read_transaction(message: Any, prefix: str) -> tuple[Transaction, list[bytes
             puts[key] = _data(m, s, at + 8, end, depth)
             o += step
     deletes: list[str] = []
-    found = _list(message, _DELETES)
+    found = _list(message, _DELETES_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):
             deletes.append(prefix + _text(m, s, o + size, o + size + pointers, depth))
             o += step
     blobs: list[bytes] = []
-    found = _list(message, _BLOBS)
+    found = _list(message, _BLOBS_OFFSET)
     if found is not None:
         s, o, count, step, size, pointers, _ = found
         for _ in range(count):

@@ -99,13 +99,13 @@ def leash(
     if not shown:
         return Leash(held, rules, record, until, dry_run=dry_run, name=name)
     seen = VisibleLeash(name if name != "call" else type(thing).__name__, program_name())
-    recorder = seen.record if record is None else _call_both(seen.record, record)
+    recorder = seen.record if record is None else _combine_callbacks(seen.record, record)
     made = Leash(held, rules, recorder, until, dry_run=dry_run, name=name)
     made.shown = seen
     return made
 
 
-def _call_both(
+def _combine_callbacks(
     first: Callable[[LeashedCall], object], second: Callable[[LeashedCall], object]
 ) -> Callable[[LeashedCall], None]:
     def record_both(call: LeashedCall) -> None:

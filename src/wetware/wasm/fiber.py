@@ -59,18 +59,18 @@ SLICE_NS: Final = 5_000_000
 """How long a fiber that keeps making host calls may run before another fiber gets a turn."""
 
 # Offsets in the native block, which holds out-pointers and the continuation of a host call.
-_TRAP: Final = 0
+_TRAP_OFFSET: Final = 0
 _ERROR: Final = 8
 _INSTANCE: Final = 16
-_EXTERN: Final = 32
+_EXTERN_OFFSET: Final = 32
 _FLAG: Final = 64
-_CONTINUATION: Final = 72
+_CONTINUATION_OFFSET: Final = 72
 _MEMORY: Final = 96  # where host calls cache the memory export
 _VALUE: Final = 128
 _BLOCK: Final = 160
 _Block = ctypes.c_uint8 * _BLOCK
 
-_ADDRESS: Final = struct.Struct("<Q")
+_ADDRESS_STRUCT: Final = struct.Struct("<Q")
 _ERRNO_RESULT: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
 _NO_STREAMS: Final[frozenset[int]] = frozenset()
 
@@ -347,9 +347,9 @@ class Fiber:
         program = self.program
         self._native = native = _Block()
         self.block = block = ctypes.addressof(native)
-        self.continuation = block + _CONTINUATION
-        _ADDRESS.pack_into(native, _CONTINUATION, PENDING)
-        _ADDRESS.pack_into(native, _CONTINUATION + 8, block + _FLAG)
+        self.continuation = block + _CONTINUATION_OFFSET
+        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET, PENDING)
+        _ADDRESS_STRUCT.pack_into(native, _CONTINUATION_OFFSET + 8, block + _FLAG)
         self.store = store = capi.store_new(program.engine.address, 0, 0)
         self.context = context = capi.store_context(store)
         # Without this, the engine would trap the guest at the epoch deadline instead of ending its slice.
@@ -373,7 +373,7 @@ class Fiber:
         if self.wasi is not None:
             self.clock_base = time.monotonic_ns()
         program.prepare(self)
-        self.future = program.begin_instance(self, block + _INSTANCE, block + _TRAP, block + _ERROR)
+        self.future = program.begin_instance(self, block + _INSTANCE, block + _TRAP_OFFSET, block + _ERROR)
 
     def advance(self) -> int:
         """Run until the process ends (`ENDED`), its slice is over (`SPENT`) or it must wait (`BLOCKED`)."""
@@ -435,7 +435,7 @@ class Fiber:
         """Delete the finished future. Return its trap or error as an exit reason, if it failed."""
         capi.call_future_delete(self.future)
         self.future = 0
-        trap, error = struct.unpack_from("<QQ", self._native, _TRAP)
+        trap, error = struct.unpack_from("<QQ", self._native, _TRAP_OFFSET)
         return trap_reason(trap, error) if trap or error else None
 
     def next_phase(self) -> bool:
@@ -446,7 +446,7 @@ class Fiber:
         block = self.block
         phase, self._phase = self._phase, self._phase + 1
         following = self.program.start_next_phase(
-            self, phase, block + _INSTANCE, block + _TRAP, block + _ERROR
+            self, phase, block + _INSTANCE, block + _TRAP_OFFSET, block + _ERROR
         )
         if following is None:
             self.reason = self.program.outcome(self)
@@ -459,15 +459,15 @@ class Fiber:
         block = self.block
         if self._export(None, name) != capi.EXTERN_FUNC:
             raise RuntimeError(f"the instance has no export named {name.decode()}")
-        function = block + _EXTERN + 8
-        return capi.func_call_async(self.context, function, 0, 0, 0, 0, block + _TRAP, block + _ERROR)
+        function = block + _EXTERN_OFFSET + 8
+        return capi.func_call_async(self.context, function, 0, 0, 0, 0, block + _TRAP_OFFSET, block + _ERROR)
 
     def _export(self, instance: int | None, name: bytes) -> int:
         """Look up an export, and store its handle in the native block. Return its kind, or -1."""
         block = self.block
         at = instance or block + _INSTANCE
-        found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN)
-        return self._native[_EXTERN] if found else -1
+        found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN_OFFSET)
+        return self._native[_EXTERN_OFFSET] if found else -1
 
     def close(self, reason: ExitReason, *, later: bool = False) -> ExitReason:
         """Release the store and the streams. With `later`, the store is deleted after the exit is reported.
@@ -542,7 +542,7 @@ class Fiber:
         """Return the limit that caused an abnormal exit by refusing a request, or else `reason`."""
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:
-                capi.global_get(self.context, self.block + _EXTERN + 8, self.block + _VALUE)
+                capi.global_get(self.context, self.block + _EXTERN_OFFSET + 8, self.block + _VALUE)
                 if struct.unpack_from("<i", self._native, _VALUE + capi.VAL_PAYLOAD)[0]:
                     return Limit(which, None, getattr(self.limits, which), str(reason))
         return reason

@@ -51,7 +51,7 @@ PENALTY_RESET_FACTOR: Final = 64
 """The requirement returns to its initial value after a streak of this many times its current value."""
 
 _MAX_CACHED_BUDGETS: Final = 64
-_WRITTEN: Final = BUFFER_MEMORY_EXPORT.encode()
+_BUFFER_EXPORT_NAME: Final = BUFFER_MEMORY_EXPORT.encode()
 _CHANNEL_FUNCTIONS: Final = frozenset({"fd_read", "fd_write", "sock_accept", "sock_recv", "sock_send"})
 _DIRECT_PHASES: Final = 1  # the instantiation phases before the first call, without directories
 _ROUTED_PHASES: Final = 3
@@ -373,7 +373,9 @@ class CoreProgram(Program):
 
     def start_output_buffering(self, fiber: Guest, instance: int, scratch: int) -> int:
         context = fiber.context
-        if not capi.instance_export_get(context, instance, _WRITTEN, len(_WRITTEN), scratch):
+        if not capi.instance_export_get(
+            context, instance, _BUFFER_EXPORT_NAME, len(_BUFFER_EXPORT_NAME), scratch
+        ):
             return 0
         try:
             MEMORY_MAP_BUDGET.acquire(MAPS_PER_MEMORY)

@@ -5,7 +5,7 @@ The guest's half is `component/pthreads.py`, and the host functions are in `wasi
 Invariants:
 
 1. One thread at a time is *loaded*: its store, future and pending host call are in the fiber's attributes
-   (`_PER_THREAD`). Only that one is polled, so the stores never run concurrently.
+   (`_PER_THREAD_ATTRIBUTES`). Only that one is polled, so the stores never run concurrently.
 2. A thread stops running only in a host call, never at an epoch, because libc has no locks. A thread that
    computes is asked to release the GIL (`request_yield`), and then calls the host.
 3. The process is one fiber to the scheduler, so kill, pause and the CPU limit apply to all of its threads.
@@ -43,7 +43,7 @@ INSTANCE_BYTES: Final = 256 << 10
 """The memory that a thread is charged for the engine's state of its instance, excluding tables."""
 HEADROOM_BYTES: Final = 3 << 20
 """The memory that must be left to create a thread. `Thread.start` hangs if its thread runs out early."""
-MAX_SHARE_OF_MAPS: Final = 0.75
+MAX_MEMORY_MAP_FRACTION: Final = 0.75
 """The share of the node's memory maps above which threads are refused, so that processes can still start."""
 DEADLOCK_MESSAGE: Final = (
     "deadlock: every thread is waiting, without a timeout, for a lock, an event, a queue or another thread"
@@ -51,13 +51,13 @@ DEADLOCK_MESSAGE: Final = (
 
 _DROP_GIL_REQUEST: Final = 1
 """The bit of CPython's `eval_breaker` that makes a thread release the GIL."""
-_PER_THREAD: Final = {
+_PER_THREAD_ATTRIBUTES: Final = {
     **dict.fromkeys(("store", "context", "future", "block", "continuation", "results"), 0),
     **dict.fromkeys(("_native", "attempt", "waiting_for", "keep"), None),
     "arguments": (),
 }
 """The attributes of a fiber that belong to its loaded thread, with their values for a new thread."""
-_read_attributes: Final = attrgetter(*_PER_THREAD)
+_read_attributes: Final = attrgetter(*_PER_THREAD_ATTRIBUTES)
 
 
 class Thread:
@@ -83,7 +83,7 @@ class Thread:
         self.creator = creator
         self.child: Thread | None = None
         self.charged_bytes = charged_bytes
-        self.attributes: tuple[Any, ...] = tuple(_PER_THREAD.values())
+        self.attributes: tuple[Any, ...] = tuple(_PER_THREAD_ATTRIBUTES.values())
         self.started: bool | None = True if creator is None else None
         self.has_memory = creator is None
         self.deadline: int | None = None
@@ -147,7 +147,8 @@ class Threads:
         if (
             self.count >= MAX_THREADS
             or self.memory is None
-            or MEMORY_MAP_BUDGET.used + self._maps_per_thread > MEMORY_MAP_BUDGET.allowed * MAX_SHARE_OF_MAPS
+            or MEMORY_MAP_BUDGET.used + self._maps_per_thread
+            > MEMORY_MAP_BUDGET.allowed * MAX_MEMORY_MAP_FRACTION
             or fiber.memory_bytes + size + HEADROOM_BYTES > fiber.max_memory
             or not fiber.charge_memory(size)
         ):
@@ -159,7 +160,7 @@ class Threads:
             return False
         self._yield_addresses = addresses
         self.current.child = thread = Thread(identifier, self.current, size)
-        thread.attributes = tuple({**_PER_THREAD, "arguments": (elements,)}.values())
+        thread.attributes = tuple({**_PER_THREAD_ATTRIBUTES, "arguments": (elements,)}.values())
         self._others.add(thread)
         self._ready.appendleft(thread)
         return True
@@ -303,7 +304,7 @@ class Threads:
         if thread is not self.current:
             fiber = self._fiber
             self.current.attributes = _read_attributes(fiber)
-            for name, value in zip(_PER_THREAD, thread.attributes, strict=True):
+            for name, value in zip(_PER_THREAD_ATTRIBUTES, thread.attributes, strict=True):
                 setattr(fiber, name, value)
             self.current = thread
 

@@ -78,9 +78,9 @@ if TYPE_CHECKING:
 
 __all__ = ["Gossip"]
 
-MIN_REPLY_GAP: Final = 0.2
+MIN_REPLY_GAP_SECONDS: Final = 0.2
 """The minimum time in seconds between two new heartbeats that are created in reply to probes."""
-MAX_OVERDUE: Final = 8
+MAX_OVERDUE_PROBES: Final = 8
 """The maximum number of overdue nodes probed at once. More probes would only add load to a slow cluster."""
 _NO_CHANGE: Final = frozenset({UpsertOutcome.RENEWED, UpsertOutcome.DUPLICATE, UpsertOutcome.STALE})
 
@@ -328,8 +328,8 @@ class Gossip:
             for record in self.table
             if record.deadline - now < record.beat.ttl / 2000 and record.beat.peer != self.me
         ]
-        if len(overdue) > MAX_OVERDUE:
-            overdue = self._random.sample(overdue, MAX_OVERDUE)
+        if len(overdue) > MAX_OVERDUE_PROBES:
+            overdue = self._random.sample(overdue, MAX_OVERDUE_PROBES)
         for beat in overdue:
             self._send(beat.peer, Probe(beat.peer, beat.version, self.me))
         self._indirect_probes.expire(now)
@@ -471,7 +471,7 @@ class Gossip:
 
     def _handle_probe(self, sender: PeerId, probe: Probe, now: float) -> None:
         if probe.peer == self.me:
-            if now - self._own.said >= MIN_REPLY_GAP:
+            if now - self._own.said >= MIN_REPLY_GAP_SECONDS:
                 self._own.renew(now, self.lag)
             answer = News((self._own.current(now),))
             self._send(probe.origin, answer)

@@ -25,7 +25,7 @@ from typing import Final
 
 __all__ = ["MAX_LAG", "Clock", "LocalHealth"]
 
-MAX_STEP: Final = 0.5
+MAX_CLOCK_STEP_SECONDS: Final = 0.5
 """The maximum seconds counted between two clock readings. A longer gap is treated as a stall."""
 MAX_LAG: Final = 7
 """The maximum lag, which multiplies timeouts by eight."""
@@ -48,7 +48,7 @@ class Clock:
 
     __slots__ = ("_last", "_skipped_seconds", "lag", "max_step", "stalled")
 
-    def __init__(self, max_step: float = MAX_STEP) -> None:
+    def __init__(self, max_step: float = MAX_CLOCK_STEP_SECONDS) -> None:
         self.max_step = max_step
         self.stalled = False
         self.lag = 0

@@ -32,7 +32,7 @@ __all__ = [
     "split_into_messages",
 ]
 
-MAX_BEATS: Final = 48
+MAX_HEARTBEATS_PER_MESSAGE: Final = 48
 """The maximum number of heartbeats or obituaries in one message."""
 
 
@@ -179,6 +179,12 @@ def split_into_messages(
     beats: Sequence[tuple[Heartbeat, float]], deaths: Sequence[Obituary], *, spread: bool
 ) -> list[News]:
     """Split heartbeats and death notices into gossip messages of bounded size."""
-    lives = [tuple(beats[at : at + MAX_BEATS]) for at in range(0, len(beats), MAX_BEATS)]
-    ends = [tuple(deaths[at : at + MAX_BEATS]) for at in range(0, len(deaths), MAX_BEATS)]
+    lives = [
+        tuple(beats[at : at + MAX_HEARTBEATS_PER_MESSAGE])
+        for at in range(0, len(beats), MAX_HEARTBEATS_PER_MESSAGE)
+    ]
+    ends = [
+        tuple(deaths[at : at + MAX_HEARTBEATS_PER_MESSAGE])
+        for at in range(0, len(deaths), MAX_HEARTBEATS_PER_MESSAGE)
+    ]
     return [News(some, (), spread) for some in lives] + [News((), some, spread) for some in ends]

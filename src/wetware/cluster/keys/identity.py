@@ -30,10 +30,10 @@ __all__ = ["NodeKey", "PeerId", "SignatureError", "length_prefixed"]
 KEY_BYTES: Final = 32
 SIGNATURE_BYTES: Final = 64
 # protobuf: key type (1) = Ed25519 (1), data (2) = 32 bytes
-_PROTOBUF: Final = b"\x08\x01\x12\x20"
+_PROTOBUF_KEY_PREFIX: Final = b"\x08\x01\x12\x20"
 # multihash: identity (0), 36 bytes
-_MULTIHASH: Final = b"\x00\x24" + _PROTOBUF
-PEER_ID_BYTES: Final = len(_MULTIHASH) + KEY_BYTES
+_MULTIHASH_PREFIX: Final = b"\x00\x24" + _PROTOBUF_KEY_PREFIX
+PEER_ID_BYTES: Final = len(_MULTIHASH_PREFIX) + KEY_BYTES
 _MAX_PEER_ID_LENGTH: Final = 64
 
 
@@ -73,7 +73,7 @@ class PeerId:
         Raises:
             LocalError: the bytes are not the peer id of an Ed25519 key.
         """
-        if len(binary) != PEER_ID_BYTES or not binary.startswith(_MULTIHASH):
+        if len(binary) != PEER_ID_BYTES or not binary.startswith(_MULTIHASH_PREFIX):
             raise LocalError("invalid peer id: expected the 38-byte identity multihash of an Ed25519 key")
         self.binary = bytes(binary)
         self._hash = hash(self.binary)
@@ -83,7 +83,7 @@ class PeerId:
         """Return the peer id of a raw 32-byte public key."""
         if len(raw) != KEY_BYTES:
             raise LocalError(f"an Ed25519 public key must be {KEY_BYTES} bytes long, not {len(raw)}")
-        return cls(_MULTIHASH + raw)
+        return cls(_MULTIHASH_PREFIX + raw)
 
     @classmethod
     def from_encoded_key(cls, encoded: bytes) -> PeerId:
@@ -117,7 +117,7 @@ class PeerId:
     @property
     def public_key(self) -> bytes:
         """The raw public key, 32 bytes."""
-        return self.binary[len(_MULTIHASH) :]
+        return self.binary[len(_MULTIHASH_PREFIX) :]
 
     @property
     def encoded_key(self) -> bytes:

@@ -28,7 +28,7 @@ ANY_HOST: Final = "*"
 """The wildcard host for listening on all of this machine's IPv4 and IPv6 addresses."""
 
 _MAX_HOST_LENGTH: Final = 255
-_DNS: Final = "dns:"
+_DNS_PREFIX: Final = "dns:"
 _ADDRESS_PATTERN: Final = re.compile(
     r"(?:\[(?P<v6>[^\s\[\]/]+)\]|(?P<host>[^\s\[\]/:]+))(?::(?P<port>[0-9]{1,5}))?"
 )
@@ -98,8 +98,10 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         LocalError: the text is not a valid address.
     """
     text = text.strip()
-    if text.startswith(_DNS) and not text.removeprefix(_DNS).isdigit():  # `dns:1234` is a host named "dns"
-        text = text.removeprefix(_DNS)
+    if (
+        text.startswith(_DNS_PREFIX) and not text.removeprefix(_DNS_PREFIX).isdigit()
+    ):  # `dns:1234` is a host named "dns"
+        text = text.removeprefix(_DNS_PREFIX)
     found = _ADDRESS_PATTERN.fullmatch(text)
     if found is not None:
         host, port = found["v6"] or found["host"], found["port"]

@@ -145,7 +145,7 @@ class Peers:
 
     async def _dial(self, peer: PeerId) -> Session:
         tried: list[str] = []
-        ways = [partial(self._log_in_over, connection) for connection in self._incoming(peer)]
+        ways = [partial(self._log_in_on_connection, connection) for connection in self._incoming(peer)]
         ways += [
             partial(self._dial_and_log_in, peer, address) for address in self._membership.addresses(peer)
         ]
@@ -179,7 +179,7 @@ class Peers:
         alive = [connection for connection, instance in found.items() if instance == record.beat.server]
         return [connection for connection in alive if not connection.is_closed][:1]
 
-    async def _log_in_over(self, connection: Connection) -> tuple[Connection, Session]:
+    async def _log_in_on_connection(self, connection: Connection) -> tuple[Connection, Session]:
         return connection, await log_in(connection, self._key)
 
     async def _dial_and_log_in(self, peer: PeerId, address: Address) -> tuple[Connection, Session]:

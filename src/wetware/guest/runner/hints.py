@@ -36,9 +36,9 @@ _STUBS = re.compile(r"(^|/)runner/stubs/\w+\.py$")
 _PROCESS_CALLS = re.compile(
     r"module 'os' has no attribute '(system|fork|forkpty|popen|exec\w*|spawn\w*|posix_spawn\w*|kill)'"
 )
-_NO_THREAD = "can't start new thread"
+_THREAD_START_ERROR = "can't start new thread"
 _NULL_CAPABILITY = re.compile(r"^the capability (\w+) is null")
-_PROMISE = re.compile(r"'\w+_Promise' object|'coroutine' object")
+_UNAWAITED_OBJECT_PATTERN = re.compile(r"'\w+_Promise' object|'coroutine' object")
 _NOT_GRANTED = "NotGrantedError"  # from wetware.guest.session, which only a guest can import
 _NO_TEMP_DIR_MESSAGE = "No usable temporary directory"
 _NO_DATABASE = re.compile("^(unable to open database file|attempt to write a readonly database)$")
@@ -83,7 +83,7 @@ _SIGNAL_HINTS: _HintByAudience = {
     ),
     "agent": "there are no signals and no alarm: use asyncio.timeout() to limit an operation",
 }
-_SCRYPT: _HintByAudience = dict.fromkeys(
+_SCRYPT_HINTS: _HintByAudience = dict.fromkeys(
     _ALL_AUDIENCES,
     "a guest has no scrypt: hash passwords with PBKDF2 (hashlib.pbkdf2_hmac; Werkzeug's "
     'generate_password_hash takes method="pbkdf2")',
@@ -164,7 +164,7 @@ _GRANTS: dict[str, _HintByAudience] = {
         "agent": "`ww mcp --connect HOST:PORT` gives it connections to there",
     },
 }
-_CAPABILITY: _HintByAudience = {
+_CAPABILITY_HINTS: _HintByAudience = {
     "shell": "the spawner of this program must grant the capability: Node.spawn(capabilities={…}), or "
     "host.spawn(capabilities={…}) in a guest",
     **dict.fromkeys(("python", "snippet"), "capabilities={…} grants it capabilities"),
@@ -195,7 +195,7 @@ _NATIVE_PACKAGES = {
     *("tensorflow", "torch", "wordcloud"),
 } - EXTRAS.keys()
 """Popular packages that are useless without their native code, and that no extra provides."""
-_NEEDS_NATIVE = {
+_NATIVE_DEPENDENCIES = {
     **dict.fromkeys(("bokeh", "imageio"), "pillow"),
     **dict.fromkeys(("nltk", "textblob"), "regex"),
     **dict.fromkeys(("python-docx", "python-pptx"), "lxml"),
@@ -219,7 +219,7 @@ _SQLITE_HINTS = {
     "file is not a database": "a guest cannot open a database in WAL mode: if this is one, run "
     "`PRAGMA journal_mode=DELETE` on it outside the sandbox",
 }
-_TOO_LARGE = re.compile(r"C (ssize_t|long)\b|index-sized integer")
+_INTEGER_OVERFLOW_PATTERN = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
 def set_audience(reader: str) -> None:
@@ -304,15 +304,15 @@ def _missing_module(error: BaseException, files: Collection[str]) -> str | None:
         return f"{top} is not available in a guest: it needs an operating system or native code"
     if top in _REMOVED_STDLIB_MODULES:
         return f"{top} was removed from the standard library before Python 3.14, which runs here"
-    return _with_extra(top, _PACKAGES.get(top, top), files)
+    return _installation_advice(top, _PACKAGES.get(top, top), files)
 
 
-def _with_extra(module: str, package: str, files: Collection[str]) -> str:
+def _installation_advice(module: str, package: str, files: Collection[str]) -> str:
     """Return advice on getting a package, naming the wetware extra that provides it if there is one.
 
     The extra may instead provide a native dependency of the package.
     """
-    needed = _NEEDS_NATIVE.get(package, package)
+    needed = _NATIVE_DEPENDENCIES.get(package, package)
     advice = _missing_package(module, package, files)
     if needed not in EXTRAS:
         return advice
@@ -326,7 +326,7 @@ def _with_extra(module: str, package: str, files: Collection[str]) -> str:
 
 def _missing_package(module: str, package: str, files: Collection[str]) -> str:
     audience = _audience(files)
-    if (needed := _NEEDS_NATIVE.get(package)) in _NATIVE_PACKAGES:
+    if (needed := _NATIVE_DEPENDENCIES.get(package)) in _NATIVE_PACKAGES:
         return f"{package} needs {needed}, which has native code and no wheel for WASI in the index"
     if package in _NATIVE_PACKAGES:
         way = {
@@ -370,7 +370,7 @@ def _chart_hint(error: BaseException, files: Collection[str]) -> str | None:
     )
     if not of_pandas:
         return None
-    return _with_extra("matplotlib", "matplotlib", files)
+    return _installation_advice("matplotlib", "matplotlib", files)
 
 
 def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
@@ -384,7 +384,7 @@ def _network_hint(error: BaseException, files: Collection[str]) -> str | None:
 def _thread_hint(error: BaseException, files: Collection[str]) -> str | None:
     return (
         _for_audience(_THREAD_HINTS, files)
-        if isinstance(error, RuntimeError) and _NO_THREAD in str(error)
+        if isinstance(error, RuntimeError) and _THREAD_START_ERROR in str(error)
         else None
     )
 
@@ -395,7 +395,7 @@ def _signal_hint(error: BaseException, files: Collection[str]) -> str | None:
 
 
 def _word_size_hint(error: BaseException, _files: Collection[str]) -> str | None:
-    if not isinstance(error, OverflowError) or not _TOO_LARGE.search(str(error)):
+    if not isinstance(error, OverflowError) or not _INTEGER_OVERFLOW_PATTERN.search(str(error)):
         return None
     return (
         f"lengths and indices have 32 bits here (sys.maxsize is {sys.maxsize}): for a larger range, use "
@@ -405,7 +405,7 @@ def _word_size_hint(error: BaseException, _files: Collection[str]) -> str | None
 
 def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "'hashlib' has no attribute 'scrypt'" in str(error)
-    return _for_audience(_SCRYPT, files) if missing else None
+    return _for_audience(_SCRYPT_HINTS, files) if missing else None
 
 
 def _subprocess_hint(error: BaseException, files: Collection[str]) -> str | None:
@@ -480,12 +480,12 @@ def _null_capability(error: BaseException, files: Collection[str]) -> str | None
     for what, variants in _GRANTS.items():
         if f"no {what} " in message or f"no capability {what!r}" in message or what == message:
             return _for_audience(variants, files)
-    return _for_audience(_CAPABILITY, files)
+    return _for_audience(_CAPABILITY_HINTS, files)
 
 
 def _forgotten_await(error: BaseException, _files: Collection[str]) -> str | None:
     message = str(error)
-    if isinstance(error, AttributeError | TypeError) and _PROMISE.search(message):
+    if isinstance(error, AttributeError | TypeError) and _UNAWAITED_OBJECT_PATTERN.search(message):
         return "await a call to get its result: (await client.method()).field"
     if isinstance(error, TypeError | ValueError) and (
         "a coroutine or an awaitable is required" in message or "a coroutine was expected" in message

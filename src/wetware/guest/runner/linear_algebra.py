@@ -22,7 +22,7 @@ _ROUTINES_PROPAGATING_NAN: Final = (
 """Routines for which a NaN in the result means failure only if the input was finite."""
 _ROUTINES_REJECTING_NAN: Final = ("svd", "svd_s", "svd_f", "lstsq")
 """Routines for which a NaN in the result always means failure."""
-_INVALID: Final = 8
+_INVALID_VALUE_FLAG: Final = 8
 
 
 def _call_and_check(routine: Any, *arrays: Any, always: bool, **options: Any) -> Any:
@@ -33,7 +33,7 @@ def _call_and_check(routine: Any, *arrays: Any, always: bool, **options: Any) ->
     if missing.any() and numpy.geterr()["invalid"] == "call":
         whole_row = missing.all(axis=-1).any()  # isolated NaNs come from overflow
         if whole_row and (always or all(numpy.isfinite(each).all() for each in arrays)):
-            numpy.geterrcall()("invalid value", _INVALID)
+            numpy.geterrcall()("invalid value", _INVALID_VALUE_FLAG)
     return result
 
 

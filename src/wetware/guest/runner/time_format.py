@@ -15,7 +15,7 @@ __all__ = ["TimeFunction", "install"]
 
 _strftime: Final = time.strftime
 _DIRECTIVE: Final = re.compile(r"%([-_0^#]*)([0-9]{0,4})[EO]?(.?)", re.DOTALL)
-_PORTABLE: Final = re.compile(r"(?:[^%]|%[aAbBcdDeFHIjmMpSTuUVwWxXyYz%])*+")
+_PORTABLE_FORMAT_PATTERN: Final = re.compile(r"(?:[^%]|%[aAbBcdDeFHIjmMpSTuUVwWxXyYz%])*+")
 """Formats that the C library handles as glibc does."""
 _TEXTS: Final = "aAbBcDFhnpPrRtTxXzZ%"
 _NUMBERS: Final = {
@@ -66,7 +66,7 @@ def _expand(moment: Any, match: re.Match[str]) -> str:
 
 def strftime(format_: Any, /, *moment: Any) -> str:
     """Format a time tuple, by default the local time."""
-    if not isinstance(format_, str) or len(moment) > 1 or _PORTABLE.fullmatch(format_):
+    if not isinstance(format_, str) or len(moment) > 1 or _PORTABLE_FORMAT_PATTERN.fullmatch(format_):
         return _strftime(format_, *moment)
     return _DIRECTIVE.sub(partial(_expand, moment[0] if moment else time.localtime()), format_)
 

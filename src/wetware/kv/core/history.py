@@ -15,7 +15,7 @@ from wetware.errors import RemoteError
 
 __all__ = ["History", "Lineage", "decode", "diverged_members", "encode", "merge_histories"]
 
-MAX_STARTS: Final = 100
+MAX_RECORDED_STARTS: Final = 100
 MAX_MEMBERS: Final = 32
 
 
@@ -37,7 +37,12 @@ class Lineage(NamedTuple):
     def started(self, token: str, peer: str, name: str) -> Lineage:
         """Return a copy of this start history with one more start appended."""
         starts = (*self.starts, (token, 0))
-        return Lineage(peer, name, self.dropped + max(len(starts) - MAX_STARTS, 0), starts[-MAX_STARTS:])
+        return Lineage(
+            peer,
+            name,
+            self.dropped + max(len(starts) - MAX_RECORDED_STARTS, 0),
+            starts[-MAX_RECORDED_STARTS:],
+        )
 
     def checkpointed(self) -> Lineage:
         """Return a copy of this start history in which the latest start has one more checkpoint."""

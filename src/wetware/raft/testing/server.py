@@ -435,12 +435,12 @@ class Server:
             self._applying = False
         else:
             self._applying = True
-            self.world.at(self.world.below(60) + 1, self._on_awaited, self.life, applying, waits)
+            self.world.at(self.world.below(60) + 1, self._on_await_finished, self.life, applying, waits)
 
-    def _on_awaited(
+    def _on_await_finished(
         self, life: int, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]
     ) -> None:
-        if self._can_run_now(life, lambda: self._on_awaited(life, applying, waits)):
+        if self._can_run_now(life, lambda: self._on_await_finished(life, applying, waits)):
             try:
                 next(waits.__await__())
             except StopIteration as done:

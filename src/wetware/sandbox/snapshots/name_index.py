@@ -7,7 +7,7 @@ Invariants:
 1. The index may list too many records, but never too few: an entry is added before its record is written. A
    missing entry would let a session be removed while a name still refers to it.
 2. Earlier versions change records without the index. So the index is trusted only while the records' folder
-   has the modification time `_INDEXED_NS`, which any change by others replaces.
+   has the modification time `_INDEXED_MTIME_NS`, which any change by others replaces.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 __all__ = ["NameIndex"]
 
-_INDEXED_NS: Final = 1_000_000_000 * 1_000_000_000
+_INDEXED_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
 """A time in 2001. The real time would not do: two changes within one clock tick would look like one."""
 
 
@@ -70,10 +70,10 @@ class NameIndex:
         yield
         if is_complete:
             with contextlib.suppress(OSError):  # lookups then read all records
-                os.utime(self._records, ns=(_INDEXED_NS, _INDEXED_NS))
+                os.utime(self._records, ns=(_INDEXED_MTIME_NS, _INDEXED_MTIME_NS))
 
     def _is_current(self) -> bool:
-        return self._records.stat().st_mtime_ns == _INDEXED_NS and self._root.is_dir()
+        return self._records.stat().st_mtime_ns == _INDEXED_MTIME_NS and self._root.is_dir()
 
     def _complete(self) -> bool:
         """Add every record. Return False if that fails: a full disk must not prevent removing sessions."""

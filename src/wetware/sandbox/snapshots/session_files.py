@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 __all__ = ["SessionFiles", "read_archive"]
 
 _REQUIRED_FILES: Final = {
-    layout.DESCRIPTION: layout.MAX_DESCRIPTION,
+    layout.DESCRIPTION: layout.MAX_DESCRIPTION_BYTES,
     layout.PROGRAM: 1 << 30,
     layout.COMPONENT: 1 << 30,
     layout.IMAGE: layout.MAX_MEMORY_BYTES,
-    layout.FILES: layout.MAX_CONTENT,
+    layout.FILES: layout.MAX_CONTENT_BYTES,
 }
 """The files that every session must have, with the maximum size of each in bytes."""
 _READ_CHUNK_BYTES: Final = 1 << 20

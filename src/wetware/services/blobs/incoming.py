@@ -119,7 +119,7 @@ class IncomingBlob:
                 raise BusyError(f"another process is fetching the blob {self._cid}")
             write_private(self._folder / "manifest", self.manifest.encode(), replace=True)
             contents = str(self._store.root / "contents")
-            self._hidden = set() if self._private else self._store.hidden_from(self._viewer)
+            self._hidden = set() if self._private else self._store.digests_hidden_from(self._viewer)
             hidden = self._store.space.contents_unique_to(self._hidden)
             self._missing = {
                 key: len(self.manifest.pieces_of(entry))

@@ -221,14 +221,14 @@ class BlobStore:
     def missing(self, manifest: Manifest, viewer: Viewer = NODE_VIEWER) -> int:
         """Return how many bytes of a manifest's files are absent from this store or hidden from `viewer`."""
         with self.locked():
-            hidden = self.space.contents_unique_to(self.hidden_from(viewer))
+            hidden = self.space.contents_unique_to(self.digests_hidden_from(viewer))
         return sum(
             manifest.entries[entry].size
             for key, entry in manifest.contents().items()
             if key in hidden or not self.content_path(key).exists()
         )
 
-    def hidden_from(self, viewer: Viewer) -> set[str]:
+    def digests_hidden_from(self, viewer: Viewer) -> set[str]:
         """Return the digests of the blobs that are hidden from the viewer. The caller must hold the lock."""
         hidden = set(self.space.sessions())
         if viewer.account:
@@ -372,9 +372,9 @@ class BlobStore:
         """Return the bytes that each account stores. Content shared by an account's blobs is counted once."""
         with self.locked():
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
-            return {owner: sum(self.space.sizes(self._retained_by(owner)).values()) for owner in owners}
+            return {owner: sum(self.space.sizes(self._blobs_retained_by(owner)).values()) for owner in owners}
 
-    def _retained_by(self, owner: str) -> list[str]:
+    def _blobs_retained_by(self, owner: str) -> list[str]:
         return [
             name
             for name, holds in self.holds.all().items()
@@ -387,7 +387,7 @@ class BlobStore:
             self._check_limit(owner, cid, manifest, limit)
 
     def _check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
-        kept = self._retained_by(owner)
+        kept = self._blobs_retained_by(owner)
         if cid.hex in kept:  # not an addition, even if the account is over its limit
             return
         sizes = self.space.sizes(kept)

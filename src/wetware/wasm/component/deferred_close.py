@@ -18,7 +18,7 @@ TABLE_BYTES: Final = 2 * MAX_DESCRIPTORS
 _CLOSING: Final = 0x8000
 _ENOMEM: Final = 48
 _POLL_ENTRY_BYTES: Final = 8
-_ON_ONE_DESCRIPTOR: Final = {
+_SINGLE_DESCRIPTOR_FUNCTIONS: Final = {
     "read": 3,
     "write": 3,
     "connect": 3,
@@ -28,7 +28,7 @@ _ON_ONE_DESCRIPTOR: Final = {
     "sendto": 6,
 }
 """The blocking functions whose first parameter is the descriptor, with their number of parameters."""
-WRAPPED: Final = {**_ON_ONE_DESCRIPTOR, "poll": 3, "select": 5, "close": 1}
+WRAPPED: Final = {**_SINGLE_DESCRIPTOR_FUNCTIONS, "poll": 3, "select": 5, "close": 1}
 
 
 def imports() -> str:
@@ -56,7 +56,7 @@ def functions(table_offset: int) -> str:
         _wrapper(
             name, "(call $hold (local.get 0) (i32.const 1))", "(call $hold (local.get 0) (i32.const -1))"
         )
-        for name in _ON_ONE_DESCRIPTOR
+        for name in _SINGLE_DESCRIPTOR_FUNCTIONS
     ]
     polled = (
         f"(call $hold_all (local.get 0) (i32.add (local.get 0) (i32.mul (local.get 1) "

@@ -42,9 +42,9 @@ __all__ = ["fuse"]
 _SHIMS: Final = "$imports"
 _POINTERS: Final = "GOT.func"
 """The module name under which libraries import the table slots of functions."""
-_CORE_GLOBAL: Final = 0x03
+_CORE_GLOBAL_SORT: Final = 0x03
 _INSTANCE: Final = 0x12
-_LIFT: Final = 0
+_CANON_LIFT_KIND: Final = 0
 _FIRST_INDEXED_OPTION: Final = 3
 _BUNDLE, _MERGED_INSTANCE = -2, -1
 """The keys of the two new instances in `_ComponentMerger.instances`, whose other keys are old indices."""
@@ -85,7 +85,7 @@ class _Definitions(IndexSpaces):
             self.aliases.setdefault(len(self.sections) - 1, []).append(bytes(self.data[start : cursor.pos]))
 
     def _define(self, sort: int, core: int | None, alias: Alias | None) -> None:
-        if core == _CORE_GLOBAL:
+        if core == _CORE_GLOBAL_SORT:
             self.core_globals.append(alias)
         super()._define(sort, core, alias)
 
@@ -342,7 +342,7 @@ class _ComponentMerger:
         out = [raw[:2]]
         cursor.byte()
         function = cursor.unsigned()
-        out.append(new(CORE_FUNCTION, function) if kind == _LIFT else leb(function))
+        out.append(new(CORE_FUNCTION, function) if kind == _CANON_LIFT_KIND else leb(function))
         count = cursor.unsigned()
         out.append(leb(count))
         for _ in range(count):

@@ -54,7 +54,7 @@ NETWORK_PARAMETER_INDEX: Final = {
     "resolve-addresses": 0,
 }
 """The host functions that take the network handle, with the position of that parameter."""
-HASH_AT: Final = "[method]descriptor.metadata-hash-at"
+METADATA_HASH_AT_IMPORT: Final = "[method]descriptor.metadata-hash-at"
 """The host function that supplies `st_ino` for `stat`. Its second parameter says whether to follow links."""
 HASH: Final = "[method]descriptor.metadata-hash"
 """The same for `fstat`. The last parameter of both is the address of the result."""
@@ -67,7 +67,7 @@ WRAPPED_FUNCTIONS: Final = frozenset(
 LIBC_MODULE_NAMES: Final = frozenset({"env", "libc.so"})
 """The module names under which other modules import the library."""
 
-_APPEND: Final = 1
+_APPEND_FLAG: Final = 1
 _GET_FLAGS, _SET_FLAGS = 3, 4
 _GET_LOCK, _SET_LOCK = 12, 13
 _WOULD_BLOCK: Final = 6
@@ -78,8 +78,8 @@ _FIRST_PREOPEN: Final = 3
 _MAX_ZONE_BYTES: Final = 128
 _EINVAL: Final = 28
 _SEEK_CURRENT: Final = 1
-_NO_FOLLOW: Final = 1
-_MODE: Final = 24
+_NO_FOLLOW_FLAG: Final = 1
+_ST_MODE_OFFSET: Final = 24
 """The offset of `st_mode` in `struct stat`."""
 
 
@@ -214,9 +214,9 @@ _MODULE: Final = f"""
       (global.set $permissions (i32.const -1))
       (global.set $following (i32.const 0))
       (if (i32.eqz (local.get $failed)) (then
-        (local.set $mode (i32.load offset={_MODE} (local.get $found)))
+        (local.set $mode (i32.load offset={_ST_MODE_OFFSET} (local.get $found)))
         (local.set $type (i32.and (local.get $mode) (i32.const {0o170000})))
-        (i32.store offset={_MODE} (local.get $found) (i32.or (local.get $mode)
+        (i32.store offset={_ST_MODE_OFFSET} (local.get $found) (i32.or (local.get $mode)
           (select (local.get $known)
             (select (i32.const {0o755})
               (select (i32.const {0o777}) (i32.const {0o644})
@@ -233,7 +233,7 @@ _MODULE: Final = f"""
       (global.set $permissions (i32.const -1))  ;; sockets and standard streams have no hash
       (call $with_mode (call $fstat (local.get 0) (local.get 1)) (local.get 1)))
     (func (export "fstatat") (param i32 i32 i32 i32) (result i32)
-      (global.set $following (i32.eqz (i32.and (local.get 3) (i32.const {_NO_FOLLOW}))))
+      (global.set $following (i32.eqz (i32.and (local.get 3) (i32.const {_NO_FOLLOW_FLAG}))))
       (call $with_mode
         (call $fstatat (local.get 0) (local.get 1) (local.get 2) (local.get 3)) (local.get 2)))
 
@@ -252,10 +252,10 @@ _MODULE: Final = f"""
     (func $is_pipe (param $descriptor i32) (result i32)
       (local $found i32)
       (global.set $stack (local.tee $found (i32.sub (global.get $stack) (i32.const 160))))
-      (i32.store offset={_MODE} (local.get $found) (i32.const 0))
+      (i32.store offset={_ST_MODE_OFFSET} (local.get $found) (i32.const 0))
       (drop (call $fstat_with_mode (local.get $descriptor) (local.get $found)))
       (global.set $stack (i32.add (local.get $found) (i32.const 160)))
-      (i32.eq (i32.and (i32.load offset={_MODE} (local.get $found)) (i32.const {0o170000}))
+      (i32.eq (i32.and (i32.load offset={_ST_MODE_OFFSET} (local.get $found)) (i32.const {0o170000}))
         (i32.const {stat.S_IFIFO})))
 
     ;; libc first seeks to the end of a file in append mode, so querying the position would change it.
@@ -268,11 +268,11 @@ _MODULE: Final = f"""
       (if (i32.eq (local.get $from) (i32.const {_SEEK_CURRENT})) (then
         (local.set $flags (call $fcntl (local.get $descriptor) (i32.const {_GET_FLAGS}) (i32.const 0)))
         (if (i32.and (i32.gt_s (local.get $flags) (i32.const 0))
-              (i32.and (local.get $flags) (i32.const {_APPEND}))) (then
+              (i32.and (local.get $flags) (i32.const {_APPEND_FLAG}))) (then
           (if (call $is_pipe (local.get $descriptor)) (then
             (i32.store (call $errno) (i32.const {_NOT_SEEKABLE}))
             (return (i64.const -1))))
-          (call $set_flags (local.get $descriptor) (i32.xor (local.get $flags) (i32.const {_APPEND})))
+          (call $set_flags (local.get $descriptor) (i32.xor (local.get $flags) (i32.const {_APPEND_FLAG})))
           (local.set $at (call $lseek (local.get $descriptor) (local.get $offset) (local.get $from)))
           (call $set_flags (local.get $descriptor) (local.get $flags))
           (return (local.get $at))))))
@@ -316,7 +316,7 @@ _MODULE: Final = f"""
       (i32.store (call $errno) (local.get $before))
       (i32.const 0))"""
 
-_OWN_NETWORK: Final = f"""
+_OWN_NETWORK_WAT: Final = f"""
     (global $own_network (export "{OWN_NETWORK_GLOBAL}") (mut i32) (i32.const -1))
     (func $network (result i32)
       (if (i32.lt_s (global.get $own_network) (i32.const 0)) (then (global.set $own_network {{}})))
@@ -342,14 +342,14 @@ def corrections(libc: Buffer) -> str:
         imports.append(f'(import "{each.module}" "{each.name}" (func $host{number} {kind}))')
         given = [f"(local.get {at})" for at in range(len(each.type.params))]
         if each.name == NETWORK:
-            functions.append(_OWN_NETWORK.format(f"(call $host{number})"))
+            functions.append(_OWN_NETWORK_WAT.format(f"(call $host{number})"))
             continue
         if each.name in NETWORK_PARAMETER_INDEX:
             given[NETWORK_PARAMETER_INDEX[each.name]] = "(call $network)"
-        if each.name == HASH_AT:
+        if each.name == METADATA_HASH_AT_IMPORT:
             given[1] = f"(i32.or {given[1]} (global.get $following))"
         call = f"(call $host{number} {' '.join(given)})"
-        if each.name in (HASH, HASH_AT):
+        if each.name in (HASH, METADATA_HASH_AT_IMPORT):
             call += f" (call $note_permissions {given[-1]})"
         if each.name.startswith(DROP):
             call = f"(if (i32.eqz (global.get $disowning)) (then {call}))"
@@ -359,4 +359,4 @@ def corrections(libc: Buffer) -> str:
 
 def is_corrected(name: str) -> bool:
     """Return whether a function that the library imports goes through a wrapper."""
-    return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name in (HASH, HASH_AT)
+    return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name in (HASH, METADATA_HASH_AT_IMPORT)

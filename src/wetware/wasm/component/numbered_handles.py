@@ -39,7 +39,7 @@ _OWN, _BORROW, _INSTANCE_TYPE = 0x69, 0x68, 0x42
 _U32: Final = b"\x79"
 _TYPE_DECLARATION, _ALIAS_DECLARATION = 1, 2
 _FUNCTION_EXPORT_ALIAS: Final = b"\1\0"
-_OUTER: Final = 2
+_OUTER_ALIAS_TARGET: Final = 2
 _RESOURCE_DROP: Final = 3
 
 
@@ -108,7 +108,7 @@ def _alias(cursor: Cursor) -> bytes:
         cursor.byte()
     target = cursor.byte()
     cursor.unsigned()
-    if target == _OUTER:
+    if target == _OUTER_ALIAS_TARGET:
         cursor.unsigned()
         return _since(cursor, start)
     head, name = _since(cursor, start), cursor.name(MAX_NAME_BYTES)

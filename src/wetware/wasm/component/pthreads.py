@@ -60,7 +60,7 @@ _MONOTONIC, _WALL = 1, 2
 _STATE_GETTER: Final = "PyThreadState_GetUnchecked"
 _EXPORT_START: Final = "wit_dylib_export_start"
 _ENTRY_POINTS: Final = frozenset({"run-thread", "cabi_post_run-thread"})
-_REPLACED: Final = frozenset(
+_REPLACED_NAMES: Final = frozenset(
     f"pthread_{name}"
     for name in (
         *("create", "join", "detach", "self", "attr_init", "getattr_np", "getspecific", "setspecific"),
@@ -124,7 +124,7 @@ def _imports() -> str:
     (import "runtime" "{_EXPORT_START}" (func $export_start (param i32) (result i32)))"""
 
 
-def _switching(state_offset: int) -> str:
+def _thread_switching_wat(state_offset: int) -> str:
     """Return the WAT globals and functions that the host call wrappers need for switching threads."""
     return f"""
     (global $shared (mut i32) (i32.const 0))  ;; 0 until this process creates a thread
@@ -149,7 +149,7 @@ def _switching(state_offset: int) -> str:
       (call $export_start (local.get 0)))"""
 
 
-def _lifecycle(gil: GilLayout) -> str:
+def _thread_lifecycle_wat(gil: GilLayout) -> str:
     """Return the WAT functions that create, run, identify and join threads."""
     key = (
         f"(i32.add (global.get $self) (i32.shl (i32.and (local.get 0) (i32.const {_MAX_KEYS - 1}))"
@@ -435,7 +435,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
 
     def redirect(given: Callable[[str, str], Item], index: int, module: str, name: str) -> Item:
         # libc's own code would read a thread's record as its `struct pthread`.
-        replaced = (name in _REPLACED or name in deferred_close.WRAPPED) and index != sources["libc"]
+        replaced = (name in _REPLACED_NAMES or name in deferred_close.WRAPPED) and index != sources["libc"]
         if module in LIBC_MODULE_NAMES and (replaced or name == _EXPORT_START):
             return Item(own, name)
         found = given(module, name)
@@ -451,8 +451,8 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
             f'(import "allocator" "{n}" (func $allocator{n} (param i32 i32 i32 i32) (result i32)))'
             for n in range(len(allocators))
         ),
-        _switching(_state_offset(python.data)),
-        _lifecycle(gil),
+        _thread_switching_wat(_state_offset(python.data)),
+        _thread_lifecycle_wat(gil),
         _synchronization(gil),
         deferred_close.functions(_DESCRIPTORS),
         *(_host_wrapper(number, function) for number, function in host.items()),

@@ -57,7 +57,7 @@ MAX_BYTES: Final = 128 * 1024
 _TEXT_ADDRESS: Final = 64
 """The address of the text in the buffer. The call's result is at address 0."""
 _PAGES: Final = (2 * MAX_BYTES + _TEXT_ADDRESS) // 65536 + 1
-_BUFFER: Final = f"""(module (memory (export "m") {_PAGES} {_PAGES})
+_BUFFER_MODULE_WAT: Final = f"""(module (memory (export "m") {_PAGES} {_PAGES})
     (func (export "r") (param i32 i32 i32 i32) (result i32) (i32.const {_TEXT_ADDRESS})))""".encode()
 
 _CODES: Final = {name: bytes([code]) for code, name in PRIMITIVES.items()}
@@ -171,13 +171,13 @@ def _is_bytes_and_eof_pair(instance: InstanceType, content: Any) -> bool:
 
 
 _READ: Final = (("len", "u64"),)
-_CONTENTS: Final = (("contents", "bytes"),)
+_CONTENTS_PARAMETERS: Final = (("contents", "bytes"),)
 _PATH: Final = (("path-flags", "flags"), ("path", "string"))
 _STAT: Final = (
     *("type", "link-count", "size", "data-access-timestamp", "data-modification-timestamp"),
     "status-change-timestamp",
 )
-_HASH: Final = ("lower", "upper")
+_HASH_FIELDS: Final = ("lower", "upper")
 _STREAMS: Final = "wasi:io/streams"
 _FILES: Final = "wasi:filesystem/types"
 
@@ -187,10 +187,10 @@ FAST_VARIANTS: Final = {
         "ww-blocking-read", _READ, "bytes", "i32 i64 i32", 12
     ),
     (_STREAMS, "[method]output-stream.write"): _FastVariant(
-        "ww-write", _CONTENTS, "same", "i32 i32 i32 i32", 12
+        "ww-write", _CONTENTS_PARAMETERS, "same", "i32 i32 i32 i32", 12
     ),
     (_STREAMS, "[method]output-stream.blocking-write-and-flush"): _FastVariant(
-        "ww-blocking-write-and-flush", _CONTENTS, "same", "i32 i32 i32 i32", 12
+        "ww-blocking-write-and-flush", _CONTENTS_PARAMETERS, "same", "i32 i32 i32 i32", 12
     ),
     (_FILES, "[method]descriptor.read"): _FastVariant(
         "ww-read", (("length", "u64"), ("offset", "u64")), "bytes, end", "i32 i64 i64 i32", 16
@@ -203,10 +203,10 @@ FAST_VARIANTS: Final = {
         "ww-stat-at", _PATH, 13, "i32 i32 i32 i32 i32", record=_STAT
     ),
     (_FILES, "[method]descriptor.metadata-hash"): _FastVariant(
-        "ww-metadata-hash", (), 3, "i32 i32", record=_HASH
+        "ww-metadata-hash", (), 3, "i32 i32", record=_HASH_FIELDS
     ),
     (_FILES, "[method]descriptor.metadata-hash-at"): _FastVariant(
-        "ww-metadata-hash-at", _PATH, 3, "i32 i32 i32 i32 i32", record=_HASH
+        "ww-metadata-hash-at", _PATH, 3, "i32 i32 i32 i32 i32", record=_HASH_FIELDS
     ),
 }
 """The quick forms, by interface and original function."""
@@ -366,7 +366,7 @@ class _ComponentRewriter:
             instances.append(b"\0" + leb(len(spaces.modules) + 1 + len(modules)) + b"\2" + given)
             modules.append(wat_to_wasm(_wrapper_module_text(group).encode()))
         return [
-            *section(CORE_MODULE, wat_to_wasm(_BUFFER)),
+            *section(CORE_MODULE, wat_to_wasm(_BUFFER_MODULE_WAT)),
             *section(CORE_INSTANCE, b"\1\0" + leb(len(spaces.modules)) + b"\0"),
             *section(ALIAS, leb(len(aliases)) + b"".join(aliases)),
             *section(CANON, leb(len(lowered)) + b"".join(lowered)),

@@ -28,7 +28,7 @@ MAX_NAMES: Final = 10_000
 MAX_NAME_BYTES: Final = 10_000
 
 _CORE_MODULE, _COMPONENT, _IMPORTS, _EXPORTS = 1, 4, 10, 11
-_CORE_INSTANCES: Final = 2
+_CORE_INSTANCE_SECTION: Final = 2
 _LAST_SECTION: Final = 12
 
 _SORTS: Final = ("core", "function", "value", "type", "component", "instance")
@@ -77,7 +77,7 @@ def _read(data: Buffer, cursor: Cursor, info: ComponentInfo, depth: int) -> None
             if cursor.pos - start < 8:
                 raise section.truncated_error()
             _read(data, Cursor(data, start + 8, cursor.pos, "a nested component"), info, depth + 1)
-        elif number == _CORE_INSTANCES:
+        elif number == _CORE_INSTANCE_SECTION:
             info.instances += section.unsigned()
         elif number == _IMPORTS and not depth:
             _read_imports(section, info)

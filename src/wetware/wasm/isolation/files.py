@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["landlock_version", "restrict_files"]
 
 _CREATE, _ADD, _RESTRICT = 444, 445, 446  # the system call numbers, on every architecture
-_CREATE_VERSION: Final = 1
+_CREATE_RULESET_VERSION_FLAG: Final = 1
 _PATH_BENEATH: Final = 1
 
 # File access rights, by bit.
@@ -34,8 +34,8 @@ _WRITE_RIGHTS: Final = (
 )
 _ACCESS_BITS_BY_VERSION: Final = {1: 13, 2: 14, 3: 15, 4: 15}
 """The number of access bits in each Landlock ABI version; 16 from version 5 on."""
-_NETWORK: Final = 0b11  # to bind TCP and to connect, from version 4 on
-_SCOPES: Final = 0b11  # abstract sockets and signals, from version 6 on
+_NETWORK_RIGHTS: Final = 0b11  # to bind TCP and to connect, from version 4 on
+_SCOPE_FLAGS: Final = 0b11  # abstract sockets and signals, from version 6 on
 
 
 def _syscall(number: int, *arguments: object) -> int:
@@ -44,7 +44,7 @@ def _syscall(number: int, *arguments: object) -> int:
 
 def landlock_version() -> int:
     """Return this kernel's Landlock ABI version, or 0 if it has none."""
-    return max(0, _syscall(_CREATE, None, ctypes.c_size_t(0), ctypes.c_uint32(_CREATE_VERSION)))
+    return max(0, _syscall(_CREATE, None, ctypes.c_size_t(0), ctypes.c_uint32(_CREATE_RULESET_VERSION_FLAG)))
 
 
 def restrict_files(directories: Sequence[Directory]) -> bool:
@@ -57,7 +57,7 @@ def restrict_files(directories: Sequence[Directory]) -> bool:
     if not version:
         return False
     handled = (1 << _ACCESS_BITS_BY_VERSION.get(version, 16)) - 1
-    rules = struct.pack("<QQQ", handled, _NETWORK * (version >= 4), _SCOPES * (version >= 6))
+    rules = struct.pack("<QQQ", handled, _NETWORK_RIGHTS * (version >= 4), _SCOPE_FLAGS * (version >= 6))
     size = 8 if version < 4 else 16 if version < 6 else 24
     ruleset = _syscall(_CREATE, rules, ctypes.c_size_t(size), ctypes.c_uint32(0))
     if ruleset < 0:

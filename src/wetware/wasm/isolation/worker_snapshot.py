@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 __all__ = ["SnapshotWriter", "WorkerSnapshot", "new_file"]
 
-_MAX_EXTRA_BYTES: Final = layout.MAX_DESCRIPTION + layout.MAX_CONTENT
+_MAX_EXTRA_BYTES: Final = layout.MAX_DESCRIPTION_BYTES + layout.MAX_CONTENT_BYTES
 """The maximum size of a snapshot, excluding its memory pages."""
 
 

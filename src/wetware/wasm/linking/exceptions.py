@@ -38,7 +38,7 @@ _TRY, _CATCH, _RETHROW, _DELEGATE, _CATCH_ALL, _TRY_TABLE = 0x06, 0x07, 0x09, 0x
 _THROW_REF, _LOCAL_GET, _LOCAL_SET, _EXNREF, _NO_RESULT = b"\x0a", b"\x20", b"\x21", b"\x69", b"\x40"
 _CATCH_ALL_REF: Final = b"\3"
 _CONTROL_OPCODES: Final = frozenset((_BLOCK, _LOOP, _IF, _END, _BR, _BR_IF))
-_UNCHANGED: Final = -1
+_UNCHANGED_CODE_MARKER: Final = -1
 
 
 @dataclass(slots=True)
@@ -95,7 +95,9 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
             first_free += cursor.unsigned()
             cursor.byte()
         declared = body[start : cursor.pos]
-        found = _first_try(Cursor(body, cursor.pos, len(body), f"a function of {library.name}"), finder)
+        found = _first_try_opcode(
+            Cursor(body, cursor.pos, len(body), f"a function of {library.name}"), finder
+        )
         if found == _TRY_TABLE:
             return  # a library uses one encoding throughout, and scanning a large one takes seconds
         if found == _TRY:
@@ -105,7 +107,7 @@ def convert_legacy_exceptions(library: SharedLibrary) -> None:
             library.bodies[index] = b"".join([leb(groups + bool(added)), declared, added, code])
 
 
-def _first_try(cursor: Cursor, finder: GrowthFinder) -> int | None:
+def _first_try_opcode(cursor: Cursor, finder: GrowthFinder) -> int | None:
     """Return the opcode of the first `try` or `try_table`, or None if there is neither."""
     ordinary = skip_pattern(frozenset())
     while cursor.pos < cursor.end:
@@ -144,7 +146,7 @@ class _Reader:
             else:
                 cursor.pos = start
                 self._finder.skip_instruction(cursor)
-            instructions.append(_Instruction(_UNCHANGED, code=cursor.data[start : cursor.pos]))
+            instructions.append(_Instruction(_UNCHANGED_CODE_MARKER, code=cursor.data[start : cursor.pos]))
         if self._open:
             raise cursor.malformed_error("has a block without an end instruction")
         return instructions
@@ -229,7 +231,7 @@ class _Writer:
         if function.is_delegated_to:
             function.receiver = self._begin(_BLOCK, _EXNREF)
         for opcode, blocks, clause, code in instructions:
-            if opcode == _UNCHANGED:
+            if opcode == _UNCHANGED_CODE_MARKER:
                 self._out.append(code)
             elif opcode in (_BLOCK, _LOOP, _IF):
                 blocks[0].label = self._begin(opcode, blocks[0].type)

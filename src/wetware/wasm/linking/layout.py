@@ -38,8 +38,8 @@ __all__ = ["ADDRESSES_MODULE", "INTERPRETER", "Interpreter", "Layout", "is_neede
 INTERPRETER, ADDRESSES_MODULE = "interpreter", "places"
 """The names of modules from which libraries import."""
 _ENVIRONMENT, _ADDRESSES = "env", "GOT.mem"
-_NULL: Final = "null pointer"
-_CONSTANT: Final = bytes((I32, 0))
+_NULL_POINTER_KEY: Final = "null pointer"
+_CONSTANT_I32_TYPE: Final = bytes((I32, 0))
 _MAX_LISTED_SYMBOLS: Final = 8
 
 
@@ -138,12 +138,12 @@ class Layout:
             if each.kind == GLOBAL and each.name in (MEMORY_BASE, TABLE_BASE):
                 found: tuple[str, str] | None = (ADDRESSES_MODULE, f"{library.name} {each.name}")
                 library.imports[index] = Imported(
-                    ADDRESSES_MODULE, f"{library.name} {each.name}", GLOBAL, _CONSTANT
+                    ADDRESSES_MODULE, f"{library.name} {each.name}", GLOBAL, _CONSTANT_I32_TYPE
                 )
             elif each.kind == GLOBAL and each.module in (_ADDRESSES, FUNCTIONS):
                 found = self._pointer(library, each) or self._null_pointer(library, each)
                 if found is not None:
-                    library.imports[index] = Imported(*found, GLOBAL, _CONSTANT)
+                    library.imports[index] = Imported(*found, GLOBAL, _CONSTANT_I32_TYPE)
             elif each.kind == FUNCTION:
                 found = self._source(library, each.name) or self._absent_function(library, each)
                 if found is not None:
@@ -177,8 +177,8 @@ class Layout:
         """Return a global that holds a null address for an undefined symbol, if the symbol is weak."""
         if wanted.name not in library.weak:
             return None
-        self.places[_NULL] = 0
-        return ADDRESSES_MODULE, _NULL
+        self.places[_NULL_POINTER_KEY] = 0
+        return ADDRESSES_MODULE, _NULL_POINTER_KEY
 
     def _absent_function(self, library: SharedLibrary, wanted: Imported) -> tuple[str, str] | None:
         """Return a trapping stub for an undefined function, if the function's symbol is weak."""

@@ -42,7 +42,7 @@ VALUE_TYPES: Final = {I32: "i32", 0x7E: "i64", 0x7D: "f32", 0x7C: "f64", 0x7B: "
 VALUE_TYPES.update({0x70: "funcref", 0x6F: "externref", 0x69: "exnref"})
 _CUSTOM, _TYPE, _IMPORT, _FUNCTION, _GLOBAL, _EXPORT, _START, _ELEMENT = 0, 1, 2, 3, 6, 7, 8, 9
 _CODE, _DATA, _DATA_COUNT, _TAG = 10, 11, 12, 13
-_INTERFACE: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL, _EXPORT))
+_INTERFACE_SECTIONS: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL, _EXPORT))
 _DYLINK_SIZES, _DYLINK_IMPORTS = 1, 4
 _WEAK_FLAG: Final = 1
 _GLOBAL_GET, _I32_CONST, _I32_ADD, _END = 0x23, 0x41, 0x6A, 0x0B
@@ -112,7 +112,7 @@ class SharedLibrary:
         while cursor.pos < cursor.end:
             number, size = cursor.byte(), cursor.unsigned()
             content = Cursor(data, cursor.skip(size), cursor.pos, f"a section of {name}")
-            if not interface or number in _INTERFACE:
+            if not interface or number in _INTERFACE_SECTIONS:
                 library._section(number, content)
         if not library.memory[0] and library.data:
             raise library.unlinkable_error("it is not a shared library: it has no dylink.0 section")

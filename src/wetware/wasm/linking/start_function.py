@@ -21,9 +21,9 @@ __all__ = ["START_EXPORT", "export_start_without_zeroing"]
 START_EXPORT: Final = "ww:begin"
 """The export by which the start function is called."""
 _CALL, _DROP, _NOP = 0x10, b"\x1a", b"\x01"
-_CONSTANTS: Final = frozenset((0x41, 0x42))
-_STORES: Final = frozenset(range(0x36, 0x3F))
-_FILL: Final = b"\xfc\x0b"
+_CONSTANT_OPCODES: Final = frozenset((0x41, 0x42))
+_STORE_OPCODES: Final = frozenset(range(0x36, 0x3F))
+_MEMORY_FILL_OPCODE: Final = b"\xfc\x0b"
 
 
 def export_start_without_zeroing(library: SharedLibrary) -> None:
@@ -57,11 +57,11 @@ def _remove_zeroing(library: SharedLibrary, function: int, changed: set[int]) ->
         size = cursor.pos - start
         if code == _CALL:
             _remove_zeroing(library, Cursor(content, start + 1, cursor.pos).unsigned(), changed)
-        elif content[start : start + 2] == _FILL:
+        elif content[start : start + 2] == _MEMORY_FILL_OPCODE:
             body[start : cursor.pos] = _DROP * 3 + _NOP * (size - 3)
-        elif code in _STORES:
+        elif code in _STORE_OPCODES:
             if constant != 0:
                 raise library.unlinkable_error("its start function writes non-zero data to memory")
             body[start : cursor.pos] = _DROP * 2 + _NOP * (size - 2)
-        constant = Cursor(content, start + 1, cursor.pos).signed(64) if code in _CONSTANTS else None
+        constant = Cursor(content, start + 1, cursor.pos).signed(64) if code in _CONSTANT_OPCODES else None
     library.bodies[own] = bytes(body)

@@ -33,7 +33,7 @@ __all__ = ["Units", "units_of"]
 
 _MIN_UNIT_BYTES: Final = 32 * 1024
 """The minimum code size for a module to be compiled as a separate unit."""
-_CORE_TYPE: Final = 3
+_CORE_TYPE_SECTION: Final = 3
 _MODULE_SORT: Final = 0x11
 
 
@@ -64,7 +64,7 @@ def units_of(component: Buffer) -> Units:
             name = f"module{index}"
             kind = _interface(declared[index], info, sorted(used[index]))
             described = b"\1\0" + name_bytes(name) + b"\0" + bytes([_MODULE_SORT]) + leb(len(modules))
-            replaced[place.begin] = [*section(_CORE_TYPE, b"\1" + kind), *section(IMPORT, described)]
+            replaced[place.begin] = [*section(_CORE_TYPE_SECTION, b"\1" + kind), *section(IMPORT, described)]
             modules[name] = contents[index]
     pieces = [data[:8]]
     for place in spaces.sections:

@@ -55,7 +55,7 @@ class Growth(NamedTuple):
 _CONTINUATION_BYTES = rb"[\x80-\xff]{0,8}[\x00-\x7f]"
 _NUMBER = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
 _NOTHING = rb""
-_TWO_NUMBERS = _NUMBER * 2
+_TWO_NUMBERS_PATTERN = _NUMBER * 2
 _TYPE = rb"(?:[\x63\x64]" + _NUMBER + rb"|[\x00-\x62\x65-\x7f]|[\x80-\xff]" + _CONTINUATION_BYTES + rb")"
 # Bit 6 of the alignment says that the number of a memory follows it; the offset comes last.
 _MEMORY = (
@@ -67,8 +67,8 @@ _MEMORY = (
     + _NUMBER
     + rb")"
 ) + _NUMBER
-_BYTES = {n: rb"[\x00-\xff]{%d}" % n for n in (1, 4, 8, 16)}
-_CAST = _BYTES[1] + _NUMBER * 3
+_BYTE_PATTERNS = {n: rb"[\x00-\xff]{%d}" % n for n in (1, 4, 8, 16)}
+_CAST_PATTERN = _BYTE_PATTERNS[1] + _NUMBER * 3
 
 # The most frequent first.
 _PLAIN_OPCODES: list[tuple[bytes, Iterable[int]]] = [
@@ -76,33 +76,33 @@ _PLAIN_OPCODES: list[tuple[bytes, Iterable[int]]] = [
     (_NOTHING, [*range(0x45, 0xC5), 0x0B, 0x1A, 0x1B, 0x0F, 0x05, 0x00, 0x01, 0x0A, 0x19, 0xD1, 0xD3, 0xD4]),
     (_MEMORY, range(0x28, 0x3F)),
     (_TYPE, [0x02, 0x03, 0x04, 0x06]),  # block, loop, if, try
-    (_TWO_NUMBERS, [0x11, 0x13]),  # call_indirect, return_call_indirect
-    (_BYTES[8], [0x44]),
-    (_BYTES[4], [0x43]),
+    (_TWO_NUMBERS_PATTERN, [0x11, 0x13]),  # call_indirect, return_call_indirect
+    (_BYTE_PATTERNS[8], [0x44]),
+    (_BYTE_PATTERNS[4], [0x43]),
     (_NUMBER, [0x07, 0x08, 0x09, 0x12, 0x14, 0x15, 0x18, 0x3F, 0xD0, 0xD2, 0xD5, 0xD6]),
 ]
 _PREFIXED_OPCODES: dict[int, list[tuple[bytes, Iterable[int]]]] = {
     0xFB: [  # garbage collection
         (_NUMBER, [0, 1, 6, 7, 11, 12, 13, 14, 16, 20, 21, 22, 23]),
-        (_TWO_NUMBERS, [2, 3, 4, 5, 8, 9, 10, 17, 18, 19]),
-        (_CAST, [24, 25]),
+        (_TWO_NUMBERS_PATTERN, [2, 3, 4, 5, 8, 9, 10, 17, 18, 19]),
+        (_CAST_PATTERN, [24, 25]),
         (_NOTHING, [15, 26, 27, 28, 29, 30]),
     ],
     0xFC: [  # saturating conversions, bulk memory and tables (15 is table.grow), wide arithmetic
         (_NOTHING, [*range(8), 19, 20, 21, 22]),
-        (_TWO_NUMBERS, [8, 10, 12, 14]),
+        (_TWO_NUMBERS_PATTERN, [8, 10, 12, 14]),
         (_NUMBER, [9, 11, 13, 16, 17]),
     ],
     0xFD: [  # SIMD
         (_MEMORY, [*range(12), 92, 93]),
         (_NOTHING, [14, *range(15, 21), *range(35, 84), *range(94, 276)]),
-        (_BYTES[16], [12, 13]),
-        (_BYTES[1], range(21, 35)),
-        (_MEMORY + _BYTES[1], range(84, 92)),
+        (_BYTE_PATTERNS[16], [12, 13]),
+        (_BYTE_PATTERNS[1], range(21, 35)),
+        (_MEMORY + _BYTE_PATTERNS[1], range(84, 92)),
     ],
     0xFE: [  # threads
         (_MEMORY, [0, 1, 2, *range(0x10, 0x4F)]),
-        (_BYTES[1], [3]),
+        (_BYTE_PATTERNS[1], [3]),
     ],
 }
 
@@ -113,7 +113,7 @@ def _any_of(codes: Iterable[int]) -> bytes:
     return b"[" + b"".join(rb"\x%02x" % code for code in codes) + b"]"
 
 
-def _prefixed() -> Iterator[bytes]:
+def _prefixed_opcode_patterns() -> Iterator[bytes]:
     """Yield the alternatives for multi-byte opcodes: a prefix, then a number of one or two bytes."""
     for prefix, shapes in _PREFIXED_OPCODES.items():
         for operands, codes in shapes:
@@ -129,7 +129,9 @@ class _Patterns:
     """The regular expressions. They are compiled lazily, because that takes longer than a short run."""
 
     def __init__(self) -> None:
-        one = b"|".join([*(_any_of(codes) + operands for operands, codes in _PLAIN_OPCODES), *_prefixed()])
+        one = b"|".join(
+            [*(_any_of(codes) + operands for operands, codes in _PLAIN_OPCODES), *_prefixed_opcode_patterns()]
+        )
         # The bound keeps the matcher's own memory small.
         self.run = re.compile(b"(?:" + one + b"){0,500}", re.DOTALL)
         self.single = re.compile(b"(?:" + one + b")", re.DOTALL)
@@ -159,7 +161,10 @@ def skip_pattern(besides: frozenset[int]) -> re.Pattern[bytes]:
     for operands, codes in _PLAIN_OPCODES:
         if rest := [code for code in codes if code not in left_out]:
             parts.append(_any_of(rest) + (rb"[\x40-\x62\x65-\x7f]" if operands is _TYPE else operands))
-    parts += [rb"\xfc[\x00-\x07]", *(each for each in _prefixed() if each.startswith(rb"\xfd"))]
+    parts += [
+        rb"\xfc[\x00-\x07]",
+        *(each for each in _prefixed_opcode_patterns() if each.startswith(rb"\xfd")),
+    ]
     return re.compile(b"(?:" + b"|".join(parts) + b"){1,500}", re.DOTALL)
 
 

@@ -35,12 +35,12 @@ _MAX_NAME: Final = 100_000
 _CALL, _RETURN_CALL, _CALL_INDIRECT, _RETURN_CALL_INDIRECT = 0x10, 0x12, 0x11, 0x13
 _GLOBAL_GET, _GLOBAL_SET, _REF_FUNC, _I32_CONST, _I32_ADD, _END = 0x23, 0x24, 0xD2, 0x41, 0x6A, 0x0B
 _I32: Final = 0x7F
-_BLOCKS: Final = frozenset((0x02, 0x03, 0x04))
+_BLOCK_OPCODES: Final = frozenset((0x02, 0x03, 0x04))
 _RENUMBERED_OPCODES: Final = frozenset(
     (_CALL, _RETURN_CALL, _CALL_INDIRECT, _RETURN_CALL_INDIRECT, _GLOBAL_GET, _GLOBAL_SET, _REF_FUNC)
 )
 """Instructions with an index that merging changes."""
-_SEGMENTS: Final = frozenset((8, 9, 12, 13))
+_SEGMENT_OPCODES: Final = frozenset((8, 9, 12, 13))
 """Instructions with the prefix 0xFC that name passive segments."""
 
 
@@ -395,7 +395,7 @@ class _ModuleMerger:
         """Record the globals that a part's code modifies."""
         run, other = skip_pattern(frozenset((_GLOBAL_SET,))), GrowthFinder()
         for start, end in part.bodies:
-            cursor = _after_locals(part.data, start, end)
+            cursor = _cursor_after_locals(part.data, start, end)
             while cursor.pos < end:
                 found = run.match(part.data, cursor.pos, end)
                 if found is not None and found.end() > cursor.pos:
@@ -428,7 +428,7 @@ class _ModuleMerger:
             return self._type_index(number, index)
 
         for start, end in part.bodies:
-            cursor = _after_locals(data, start, end)
+            cursor = _cursor_after_locals(data, start, end)
             copied, pieces = start, list[Buffer]()
             while cursor.pos < end:
                 at = cursor.pos
@@ -447,7 +447,7 @@ class _ModuleMerger:
                 elif code in (_CALL_INDIRECT, _RETURN_CALL_INDIRECT):
                     new = bytes([code]) + leb(type_index(cursor.unsigned())) + b"\0"
                     cursor.unsigned()  # the table
-                elif code in _BLOCKS:
+                elif code in _BLOCK_OPCODES:
                     new = bytes([code]) + signed_leb(type_index(cursor.signed(33)))
                 else:
                     cursor.pos = at
@@ -460,7 +460,7 @@ class _ModuleMerger:
             yield leb(len(body)) + body
 
 
-def _after_locals(data: Buffer, start: int, end: int) -> Cursor:
+def _cursor_after_locals(data: Buffer, start: int, end: int) -> Cursor:
     cursor = Cursor(data, start, end, "a function")
     for _ in range(cursor.unsigned()):
         cursor.unsigned()
@@ -471,7 +471,9 @@ def _after_locals(data: Buffer, start: int, end: int) -> Cursor:
 def _skip_unaffected(data: Buffer, cursor: Cursor, finder: GrowthFinder) -> None:
     """Skip an instruction whose operands are not affected by merging."""
     code, following = data[cursor.pos], data[min(cursor.pos + 1, cursor.end - 1)]
-    if code in (0x06, 0x07, 0x08, 0x09, 0x18, 0x19, 0x1F, 0xFB) or (code == 0xFC and following in _SEGMENTS):
+    if code in (0x06, 0x07, 0x08, 0x09, 0x18, 0x19, 0x1F, 0xFB) or (
+        code == 0xFC and following in _SEGMENT_OPCODES
+    ):
         raise UnmergeableError(f"unsupported instruction 0x{code:02x} 0x{following:02x}")
     finder.skip_instruction(cursor)
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 __all__ = ["report_refused_table_growth"]
 
-_GROW: Final = re.compile(rb"\xfc(?:\x0f|\x8f)")
+_TABLE_GROW_PATTERN: Final = re.compile(rb"\xfc(?:\x0f|\x8f)")
 """The first bytes of a `table.grow`, whose opcode number may have one redundant byte."""
 _CORE_MODULE: Final = 1
 _TYPES, _FUNCTIONS, _MEMORIES, _CODE = 1, 3, 5, 10
@@ -41,13 +41,13 @@ _Body = tuple[int, int, list[Growth]]  # start (at the size field), end, and gro
 
 def report_refused_table_growth(bytecode: bytes) -> bytes:
     """Rewrite a module, or a component's core modules, to report refused table growth."""
-    if not _GROW.search(bytecode):
+    if not _TABLE_GROW_PATTERN.search(bytecode):
         return bytecode
     data = view_of(bytecode)
     try:
         info = read_module(bytecode)
         if info.kind is not ModuleKind.COMPONENT:
-            return _rewritten(data, info) or bytecode
+            return _rewrite_module(data, info) or bytecode
         parts: list[Buffer] = [data[:8]]
         cursor = Cursor(data, 8, len(data))
         while cursor.pos < len(data):
@@ -60,14 +60,14 @@ def report_refused_table_growth(bytecode: bytes) -> bytes:
         return bytecode
 
 
-def _rewritten(data: Buffer, info: ModuleInfo) -> bytes | None:
+def _rewrite_module(data: Buffer, info: ModuleInfo) -> bytes | None:
     """Return the rewritten module, or None if it needs no change."""
     code = info.section(_CODE)
     if code is None:
         return None
     finder = GrowthFinder()
     found: list[_Body] = []
-    for start, begin, end in bodies_with(_GROW, data, code):
+    for start, begin, end in bodies_with(_TABLE_GROW_PATTERN, data, code):
         if growths := [growth for growth in finder.find(data, begin, end) if growth.table]:
             found.append((start, end, growths))
     tables = sorted({growth.target for _, _, growths in found for growth in growths})

@@ -49,9 +49,9 @@ SMALL_MODULE_BYTES: Final = 2 * 1024
 _CODE: Final = 10
 _BLOCK, _LOOP, _IF, _END, _BR, _BR_IF, _BR_TABLE, _TRY_TABLE = 2, 3, 4, 0x0B, 0x0C, 0x0D, 0x0E, 0x1F
 _EMPTY: Final = 0x40
-_SMALL_LOOP: Final = re.compile(rb"\x03\x40")
-_STRUCTURE: Final = frozenset({_BLOCK, _LOOP, _IF, _END})
-_BRANCHES: Final = frozenset({_BR, _BR_IF, 0xD5, 0xD6})  # the last two: `br_on_null`, `br_on_non_null`
+_LOOP_START_PATTERN: Final = re.compile(rb"\x03\x40")
+_STRUCTURE_OPCODES: Final = frozenset({_BLOCK, _LOOP, _IF, _END})
+_BRANCH_OPCODES: Final = frozenset({_BR, _BR_IF, 0xD5, 0xD6})  # the last two: `br_on_null`, `br_on_non_null`
 _EXTRA_LABELS: Final = 2
 """The number of extra labels around a copied body: `$again` and `$done`."""
 
@@ -67,7 +67,7 @@ def unroll(bytecode: bytes) -> bytes:
     data = view_of(bytecode)
     reader = GrowthFinder()
     found: list[tuple[int, int, list[_Loop]]] = []
-    for start, begin, end in bodies_with(_SMALL_LOOP, data, code):
+    for start, begin, end in bodies_with(_LOOP_START_PATTERN, data, code):
         with suppress(WetwareError):  # an unknown instruction, or bytes that the engine will reject
             if loops := list(_loops(data, begin, end, reader)):
                 found.append((start, end, loops))
@@ -82,7 +82,7 @@ def unroll(bytecode: bytes) -> bytes:
 
 def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator[_Loop]:
     """Yield the loops of a function that can be unrolled, in order."""
-    ordinary = skip_pattern(_STRUCTURE).match
+    ordinary = skip_pattern(_STRUCTURE_OPCODES).match
     cursor = Cursor(data, begin, end, "a function")
     around: list[int] = []  # per open block: its start if it is a candidate loop, otherwise -1
     while cursor.pos < end:
@@ -99,7 +99,7 @@ def _loops(data: Buffer, begin: int, end: int, reader: GrowthFinder) -> Iterator
                 body = _body_for_copying(data, loop + 2, start)
                 if body is not None:
                     yield loop, cursor.pos, body
-        elif opcode in _STRUCTURE:
+        elif opcode in _STRUCTURE_OPCODES:
             if opcode == _LOOP:  # the enclosing loops are not innermost
                 around = [-1] * len(around)
             cursor.pos += 1
@@ -125,7 +125,7 @@ def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
 
     Branches out of the loop are adjusted for the two extra labels.
     """
-    ordinary = skip_pattern(_STRUCTURE | _BRANCHES).match
+    ordinary = skip_pattern(_STRUCTURE_OPCODES | _BRANCH_OPCODES).match
     cursor = Cursor(data, begin, end, "a loop")
     pieces: list[Buffer] = []
     depth = 0

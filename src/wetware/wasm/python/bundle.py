@@ -53,7 +53,7 @@ _EXCLUDED_SUFFIXES: Final = (
 )  # build products, and packages, which must be included unpacked
 _COMMON_MAIN_NAMES: Final = ("app.py", "main.py", "run.py", "cli.py")
 _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
-_UNIX: Final = 3  # the creator system recorded in every archive, on any host
+_ZIP_SYSTEM_UNIX: Final = 3  # the creator system recorded in every archive, on any host
 
 
 class BundleError(LocalError):
@@ -124,7 +124,7 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     with zipfile.ZipFile(out, "w", zipfile.ZIP_STORED) as archive:
         for name in sorted(files):
             entry = zipfile.ZipInfo(name, _EPOCH)
-            entry.create_system = _UNIX
+            entry.create_system = _ZIP_SYSTEM_UNIX
             archive.writestr(entry, files[name])
     return out.getvalue()
 

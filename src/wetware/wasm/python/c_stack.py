@@ -50,7 +50,7 @@ _TOP, _SOFT_LIMIT, _HARD_LIMIT = 708, 712, 716
 """The offsets of `c_stack_top`, `c_stack_soft_limit` and `c_stack_hard_limit` in a thread state."""
 _MARGIN_BYTES: Final = 8192
 """The distance from the end of a stack to the hard limit, and from there to the soft limit."""
-_EVALUATE: Final = "_PyEval_EvalFrameDefault"
+_EVAL_FRAME_EXPORT: Final = "_PyEval_EvalFrameDefault"
 _INITIALIZE_LIMITS: Final = "_Py_InitializeRecursionLimits"
 
 _FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION, _CODE_SECTION = 3, 6, 7, 10
@@ -89,7 +89,7 @@ _CONTINUE_ON_SEGMENT: Final = f"""
     (call {{free}} (local.get $segment))
     (local.get $result)"""
 
-_BEFORE_EVALUATING: Final = f"""
+_EVAL_FRAME_PROLOGUE_WAT: Final = f"""
     (if (i32.lt_u (global.get {{pointer}}) (i32.add (global.get {{floor}}) (i32.const {MIN_FREE_BYTES})))
       (then (if (global.get {{spare}})
         (then (return (call {{continue_on_segment}} (local.get 0) (local.get 1) (local.get 2)))))))"""
@@ -124,7 +124,7 @@ def _rewrite(module: bytes) -> bytes:
     info, interface = read_module(module), SharedLibrary.read("interpreter", module, interface=True)
     exported = {name: index for name, (_, index) in interface.exports.items()}
     bodies, first = _bodies(module), len(info.imported_functions)
-    evaluate, initialize = exported[_EVALUATE] - first, exported[_INITIALIZE_LIMITS] - first
+    evaluate, initialize = exported[_EVAL_FRAME_EXPORT] - first, exported[_INITIALIZE_LIMITS] - first
     if any(_I32_CONST + signed_leb(at) not in bodies[initialize] for at in (_TOP, _SOFT_LIMIT, _HARD_LIMIT)):
         raise ValueError("the thread state has a different layout")
     added = first + len(bodies)
@@ -134,13 +134,13 @@ def _rewrite(module: bytes) -> bytes:
         "spare": info.globals + 1,
         "malloc": exported["malloc"],
         "free": exported["free"],
-        "evaluate": exported[_EVALUATE],
+        "evaluate": exported[_EVAL_FRAME_EXPORT],
         "initialize_limits": added,
         "continue_on_segment": added + 1,
     }
     frames = _FrameChecks(indices["pointer"], indices["floor"], overflow=added + 2)
     bodies = [frames.checked(body) for body in bodies]
-    bodies[evaluate] = _prepend(bodies[evaluate], _assemble(_BEFORE_EVALUATING.format(**indices))[1:-1])
+    bodies[evaluate] = _prepend(bodies[evaluate], _assemble(_EVAL_FRAME_PROLOGUE_WAT.format(**indices))[1:-1])
     bodies += [bodies[initialize], _assemble(_CONTINUE_ON_SEGMENT.format(**indices)), OVERFLOW]
     bodies[initialize] = _assemble(_INITIALIZE_FLOOR.format(**indices))
     types = (

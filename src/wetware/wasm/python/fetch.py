@@ -68,7 +68,7 @@ _UNREACHABLE: Final = re.compile(
 )
 _MAX_MESSAGE_LENGTH: Final = 2_000
 _RETRIES: Final = "2"  # at least one: only retry messages reveal an unreachable index
-_PIP_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
+_PIP_LOOKUP_TIMEOUT_SECONDS: Final = 60.0  # for looking up one package, to explain why it was rejected
 
 
 class MissingPipError(BundleError):
@@ -156,7 +156,9 @@ def _fetch(
             native = output.native(taken)
             lacking = [name for name in native if name in WITHOUT_NATIVE_CODE and name not in known]
             known.update(lacking)
-            made = [name for name in lacking if _make_pure(name, said, links, pure, needed.folder, say)]
+            made = [
+                name for name in lacking if _repack_as_pure_wheel(name, said, links, pure, needed.folder, say)
+            ]
             if not made:
                 break
             for path in found:
@@ -196,7 +198,7 @@ def _find_links_arguments(places: Sequence[Path]) -> list[str]:
     return [part for place in places for part in ("--find-links", str(place.resolve()))]
 
 
-def _make_pure(
+def _repack_as_pure_wheel(
     name: str, said: str, links: Sequence[Path], into: Path, folder: Path, say: Callable[[str], object]
 ) -> bool:
     """Repack a package without its optional native code. Return True if a pure wheel now exists."""
@@ -326,7 +328,7 @@ def how_to_install(extras: Sequence[str]) -> str:
 def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -> str | None:
     """Return the file name of a package's native wheel, or None if there is none."""
     if not links:
-        return _native_in_index(wanted, folder)
+        return _find_native_wheel_in_index(wanted, folder)
     for link in links:
         for path in [link] if link.is_file() else sorted(link.glob("*.whl")):
             with contextlib.suppress(BundleError):
@@ -335,7 +337,7 @@ def _native_wheel(name: str, wanted: str, links: Sequence[Path], folder: Path) -
     return None
 
 
-def _native_in_index(wanted: str, folder: Path) -> str | None:
+def _find_native_wheel_in_index(wanted: str, folder: Path) -> str | None:
     with tempfile.TemporaryDirectory(prefix="ww-build-") as scratch:
         report = Path(scratch, "report.json")
         arguments = ["install", "--dry-run", "--quiet", "--no-deps", "--ignore-installed"]
@@ -348,7 +350,7 @@ def _native_in_index(wanted: str, folder: Path) -> str | None:
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
             ) as pip:
-                pip.wait(_PIP_SECONDS)
+                pip.wait(_PIP_LOOKUP_TIMEOUT_SECONDS)
             url = json.loads(report.read_bytes())["install"][0]["download_info"]["url"]
             path = Path(str(url).rpartition("/")[2])
             return path.name if native_tag(path) else None

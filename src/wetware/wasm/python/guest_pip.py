@@ -52,7 +52,7 @@ def run() -> None:
         if hasattr(markers, "default_environment"):
             markers.default_environment = ENVIRONMENT.copy
     _refuse_sources(index_only=index_only)
-    _read_files_as_saved()
+    _accept_all_supported_encodings()
     _allow_prereleases()
     _skip_index_for(local)
     runpy.run_module("pip", run_name="__main__", alter_sys=True)
@@ -88,7 +88,7 @@ def _skip_index_for(names: set[str]) -> None:
         scope.get_index_urls_locations = unless_local
 
 
-def _read_files_as_saved() -> None:
+def _accept_all_supported_encodings() -> None:
     """Make pip read requirements files in every encoding that wetware supports."""
     sys.path.insert(0, str(Path(__file__).parents[3]))
     from wetware.base.text import decode_text

@@ -24,15 +24,15 @@ from typing import Final, NamedTuple
 
 __all__ = ["InterpreterAddresses", "find_gil", "find_interpreter_addresses"]
 
-_COOKIE: Final = b"xdebugpy"
+_DEBUG_OFFSETS_COOKIE: Final = b"xdebugpy"
 _OFFSETS: Final = struct.Struct("<94Q")
 _VERSION, _FREE_THREADED, _RUNTIME_SIZE, _INTERPRETERS, _THREADS, _BREAKER = 0, 1, 2, 4, 8, 88
 _GIL, _GIL_LOCKED = 15, 17
 _PYTHON: Final = 0x030E
 _SIGNALS: Final = 65
-_HANDLER: Final = struct.Struct("<iI")
+_SIGNAL_TABLE_ENTRY: Final = struct.Struct("<iI")
 """An entry in the signal table: whether the signal is pending, and the address of its handler."""
-_AFTER_SIGNAL_TABLE: Final = struct.pack("<iii", -1, 1, 0)
+_BYTES_AFTER_SIGNAL_TABLE: Final = struct.pack("<iii", -1, 1, 0)
 """The bytes that follow the signal table: no wakeup descriptor, warn when full, no signal pending."""
 _ANY_PENDING_OFFSET: Final = 8
 _SIGNALS_PENDING: Final = 1 << 1
@@ -87,8 +87,8 @@ class InterpreterAddresses(NamedTuple):
         if not 0 < signal < _SIGNALS:
             return
         word = ctypes.c_uint32.from_address
-        word(memory + self.handlers + _HANDLER.size * signal).value = 1
-        word(memory + self.handlers + _HANDLER.size * _SIGNALS + _ANY_PENDING_OFFSET).value = 1
+        word(memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * signal).value = 1
+        word(memory + self.handlers + _SIGNAL_TABLE_ENTRY.size * _SIGNALS + _ANY_PENDING_OFFSET).value = 1
         # Write only one byte: the upper ones hold a version that the running guest may be changing.
         ctypes.c_uint8.from_address(memory + self.breaker).value |= _SIGNALS_PENDING
 
@@ -98,8 +98,8 @@ def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
 
     `find_interpreter_addresses` must already have succeeded for this image.
     """
-    runtime = image.find(_COOKIE)
-    table = _OFFSETS.unpack_from(image, runtime + len(_COOKIE))
+    runtime = image.find(_DEBUG_OFFSETS_COOKIE)
+    table = _OFFSETS.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
     (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
     return interpreter + table[_GIL], interpreter + table[_GIL_LOCKED], table[_BREAKER]
 
@@ -109,21 +109,21 @@ def find_interpreter_addresses(image: bytes | bytearray) -> InterpreterAddresses
 
     Return None unless the image is of CPython 3.14 with wetware's runner.
     """
-    runtime, printed = image.find(_COOKIE), image.find(_OUTPUT_MARKER)
+    runtime, printed = image.find(_DEBUG_OFFSETS_COOKIE), image.find(_OUTPUT_MARKER)
     if runtime < 0 or not _OUTPUT_MARKER_OFFSET <= printed <= len(image) - _OUTPUT_BUFFER_BYTES:
         return None
     try:
-        table = _OFFSETS.unpack_from(image, runtime + len(_COOKIE))
+        table = _OFFSETS.unpack_from(image, runtime + len(_DEBUG_OFFSETS_COOKIE))
         if table[_VERSION] >> 16 != _PYTHON or table[_FREE_THREADED]:
             return None
         (interpreter,) = struct.unpack_from("<I", image, runtime + table[_INTERPRETERS])
         (thread,) = struct.unpack_from("<I", image, interpreter + table[_THREADS])
-        behind = image.find(_AFTER_SIGNAL_TABLE, runtime, runtime + table[_RUNTIME_SIZE])
-        handlers = behind - _HANDLER.size * _SIGNALS
+        behind = image.find(_BYTES_AFTER_SIGNAL_TABLE, runtime, runtime + table[_RUNTIME_SIZE])
+        handlers = behind - _SIGNAL_TABLE_ENTRY.size * _SIGNALS
         if handlers < runtime or thread + table[_BREAKER] + 4 > len(image):
             return None
-        came, known = zip(*_HANDLER.iter_unpack(image[handlers:behind]), strict=True)
-        (default,) = struct.unpack_from("<I", image, behind + len(_AFTER_SIGNAL_TABLE))
+        came, known = zip(*_SIGNAL_TABLE_ENTRY.iter_unpack(image[handlers:behind]), strict=True)
+        (default,) = struct.unpack_from("<I", image, behind + len(_BYTES_AFTER_SIGNAL_TABLE))
     except struct.error:
         return None
     if any(came) or known.count(default) < _SIGNALS // 3:

@@ -91,10 +91,12 @@ class Interpreters:
             return found
         checked = await runner.obtain(*self._checked)
         if self._unchecked is not None:
-            self._quickening = _start_trusted_task(self._recompile_unchecked(checked, *self._unchecked))
+            self._quickening = _start_trusted_task(
+                self._recompile_without_bounds_checks(checked, *self._unchecked)
+            )
         return checked
 
-    async def _recompile_unchecked(
+    async def _recompile_without_bounds_checks(
         self, checked: Runner, compiler: Compiler, linkage: ComponentLinkage
     ) -> None:
         """Compile the standard interpreter without bounds checks, and use that code for later processes.

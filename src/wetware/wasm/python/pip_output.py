@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 __all__ = ["PipOutput"]
 
 _WHEEL: Final = r"([^/\s]+?)-([^/\s-]+)-[^/\s]+\.whl"
-_TRIED: Final = re.compile(rf"(?:Downloading|Processing) \S*?{_WHEEL}")
-_SKIPPED: Final = re.compile(rf"Skipping link: none of the wheel's tags .*?/?{_WHEEL}")
-_RELEASE: Final = re.compile(r"[0-9]+(\.[0-9]+)*")
+_DOWNLOADED_WHEEL_PATTERN: Final = re.compile(rf"(?:Downloading|Processing) \S*?{_WHEEL}")
+_SKIPPED_WHEEL_PATTERN: Final = re.compile(rf"Skipping link: none of the wheel's tags .*?/?{_WHEEL}")
+_RELEASE_NUMBER_PATTERN: Final = re.compile(r"[0-9]+(\.[0-9]+)*")
 
 
 class PipOutput:
@@ -50,7 +50,7 @@ class PipOutput:
     def read(self, line: str) -> None:
         """Read one line of pip's output."""
         line = line.strip()
-        if (tried := _TRIED.match(line)) is not None:
+        if (tried := _DOWNLOADED_WHEEL_PATTERN.match(line)) is not None:
             name, version = normalized(tried[1]), unquote(tried[2])
             versions = self._tried.setdefault(name, [])
             if not versions:
@@ -60,7 +60,7 @@ class PipOutput:
             elif len(versions) == 1:
                 self._say(f"looking for an older {name} that can be used")
             versions.append(version)
-        elif (skipped := _SKIPPED.search(line)) is not None:
+        elif (skipped := _SKIPPED_WHEEL_PATTERN.search(line)) is not None:
             self._native.setdefault(normalized(skipped[1]), []).append(unquote(skipped[2]))
         elif line.startswith("Collecting "):
             name, wanted = normalized(_first_word(line)), line.partition(" (from ")[0]
@@ -95,7 +95,7 @@ class PipOutput:
             if name in self._pinned:
                 continue
             native, tried = _newest(self._native.get(name, [])), _newest(self._tried.get(name, []))
-            number = _RELEASE.match(version)  # a pre-release counts as its release
+            number = _RELEASE_NUMBER_PATTERN.match(version)  # a pre-release counts as its release
             order = _order(number[0]) if number else ()
             if _order(native) > max(order, _order(tried)):
                 said.append(f"{name} {version} is used instead of {native}, which has native code")
@@ -115,4 +115,4 @@ def _newest(versions: Iterable[str]) -> str:
 
 def _order(version: str) -> tuple[int, ...]:
     """Return a sort key for a release number. Other versions get an empty key, so they sort first."""
-    return tuple(map(int, version.split("."))) if _RELEASE.fullmatch(version) else ()
+    return tuple(map(int, version.split("."))) if _RELEASE_NUMBER_PATTERN.fullmatch(version) else ()

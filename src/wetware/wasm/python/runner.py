@@ -79,7 +79,7 @@ MAX_BUILD_MEMORY_BYTES: Final = 4 << 30
 PACKAGED: Final = Path(__file__).parent / "packaged_interpreter"
 """The folder in an installed package that holds the files from `packaged.write`."""
 
-_BUILD: Final = f"""
+_BUILD_SCRIPT: Final = f"""
 try:
     import resource
     resource.setrlimit(resource.RLIMIT_DATA, ({MAX_BUILD_MEMORY_BYTES}, {MAX_BUILD_MEMORY_BYTES}))
@@ -102,7 +102,7 @@ _GUEST_SOURCE_PATHS: Final = (
 )
 _BUILDER: Final = "componentize-py"
 _SERIES: Final = "0.25"
-_MAX_MESSAGE: Final = 2_000
+_MAX_MESSAGE_LENGTH: Final = 2_000
 _LAYOUT_VERSION: Final = "units-1 immortal-2 network-1 stack-2 threads-1 files-1"
 """The version of the file layout. It is part of the runner's name, so older files are ignored."""
 _building: Final[list[Cid]] = []
@@ -411,7 +411,7 @@ def _write_files(directory: Path, files: Mapping[str, bytes]) -> None:
 
 async def _run_builder(directory: Path, output: Path) -> None:
     source = directory / "source"
-    command = [sys.executable, "-P", "-c", _BUILD]
+    command = [sys.executable, "-P", "-c", _BUILD_SCRIPT]
     command += ["--wit-path", str(source / "guest.wit"), "--world", "python", "componentize"]
     command += ["--python-path", str(source)]
     command += ["--output", str(output), "app"]
@@ -453,7 +453,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
     if watching.done() and not watching.cancelled():
         raise watching.result()
     if child.returncode:
-        text = said.decode(errors="replace").strip()[:_MAX_MESSAGE]
+        text = said.decode(errors="replace").strip()[:_MAX_MESSAGE_LENGTH]
         raise BrokenError(f"{_BUILDER} failed with exit code {child.returncode}: {text}")
 
 

@@ -62,11 +62,11 @@ PAGES: Final = "pages/"
 PAGE: Final = 4096
 MAX_MEMORY_BYTES: Final = 1 << 32
 _WASM_PAGE: Final = 1 << 16
-MAX_DESCRIPTION: Final = 32 << 20
-MAX_CONTENT: Final = 2 * MAX_FILE_BYTES
+MAX_DESCRIPTION_BYTES: Final = 32 << 20
+MAX_CONTENT_BYTES: Final = 2 * MAX_FILE_BYTES
 """The maximum total size of a session's files, in bytes."""
 MAX_RUNS: Final = 1 << 18
-MAX_SAVED: Final = 100_000
+MAX_SAVED_FILES: Final = 100_000
 """The maximum number of files in a session."""
 _MAX_NUMBER: Final = 1 << 62
 _MAX_MODE: Final = 0o177777
@@ -154,7 +154,7 @@ def decode(content: bytes, files: bytes, base: int, sizes: Mapping[str, int]) ->
         InvalidSessionError: The description is corrupt or invalid.
         LocalError: A later version of wetware saved it.
     """
-    if len(content) > MAX_DESCRIPTION:
+    if len(content) > MAX_DESCRIPTION_BYTES:
         raise InvalidSessionError("this is not a saved session: its description is too long")
     try:
         found = json.loads(content)
@@ -210,7 +210,7 @@ def _pages(found: Any, memory: int, sizes: Mapping[str, int]) -> list[PlacedPage
 
 
 def _files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
-    if len(found) > MAX_SAVED:
+    if len(found) > MAX_SAVED_FILES:
         raise ValueError("too many files")
     files, at = [], 0
     for path, inode, modified, what in found:
@@ -223,7 +223,7 @@ def _files(found: Any, modes: Any, content: bytes) -> list[SavedFile]:
             inside, at = content[at : at + size], at + size
         mode = _number(modes[path], _MAX_MODE) if path in modes else None
         files.append(SavedFile(path, _number(inode), _number(modified), inside, mode))
-    if at != len(content) or at > MAX_CONTENT:
+    if at != len(content) or at > MAX_CONTENT_BYTES:
         raise ValueError("the total size of the files is wrong or too large")
     _check_paths(files)
     return files

@@ -289,10 +289,10 @@ class Writer:
             waiting.wake()  # first, so that the guest can write more while the host handles this
         if content and not self._refusing and self.on_data is not None:
             self.on_data(bytes(content))
-        if self._ended and self._take_end() and self.on_end is not None:
+        if self._ended and self._take_end_notification() and self.on_end is not None:
             self.on_end()
 
-    def _take_end(self) -> bool:
+    def _take_end_notification(self) -> bool:
         """Return whether `on_end` should be called now. This returns True only once."""
         with self._lock:
             over = self._ended and not (self._paused or self._buffer or self._end_delivered)

@@ -90,7 +90,7 @@ class WasiSetup:
         """Replace the first two arguments by the process's pid and its parent's pid."""
         self._argv[:2] = [str(pid).encode(), str(ppid).encode()]
 
-    def is_only(self, name: str) -> bool:
+    def has_only_argument(self, name: str) -> bool:
         """Return whether `name` is the only argument, and there is no environment and no directory."""
         return self._argv == [name.encode()] and not self._env and not self.directories
 

@@ -153,17 +153,17 @@ class _FileInput:
         self._cursor = cursor
 
     def read(self, _waker: Waker, limit: int) -> bytes | None:
-        content = self._read_with(self._descriptor.files.read, limit)
+        content = self._read_using_function(self._descriptor.files.read, limit)
         self._cursor.offset += len(content)
         return content
 
     def read_text(self, limit: int) -> bytes:
         """Like `read`, but return the bytes encoded as text."""
-        text = self._read_with(self._descriptor.files.read_text, limit)
+        text = self._read_using_function(self._descriptor.files.read_text, limit)
         self._cursor.offset += byte_count(text)
         return text
 
-    def _read_with(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:
+    def _read_using_function(self, read: Callable[[int, int, int], bytes], limit: int) -> bytes:
         try:
             return read(self._descriptor.number, limit, self._cursor.offset)
         except FileError as error:

@@ -108,7 +108,7 @@ def _function(
     return ComponentFunction(checked, result(ok, enumeration), takes=takes, inline=True)
 
 
-def _function_returning_words(
+def _function_returning_u64s(
     attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str
 ) -> ComponentFunction:
     """Return a host function that returns its result as the `count` 64-bit words of its memory layout."""
@@ -254,7 +254,7 @@ def identity(found: Stat) -> tuple[int, int]:
     return int.from_bytes(digest[:8], "little"), int.from_bytes(digest[8:], "little")
 
 
-def _stat_in_words(found: Stat) -> tuple[int, ...]:
+def _stat_as_u64_values(found: Stat) -> tuple[int, ...]:
     """Return a `descriptor-stat` record as 64-bit words. A 1 before each optional time marks it present."""
     kind = _TYPE_NUMBERS.get(found.filetype, 0)
     accessed, modified, changed = (
@@ -264,11 +264,11 @@ def _stat_in_words(found: Stat) -> tuple[int, ...]:
 
 
 def _quick_stat(_caller: Caller, descriptor: Descriptor) -> tuple[int, ...]:
-    return _stat_in_words(descriptor.files.stat(descriptor.number))
+    return _stat_as_u64_values(descriptor.files.stat(descriptor.number))
 
 
 def _quick_stat_at(_caller: Caller, at: Descriptor, path_flags: int, path: str) -> tuple[int, ...]:
-    return _stat_in_words(at.files.stat_at(at.number, path_flags & 1, path))
+    return _stat_as_u64_values(at.files.stat_at(at.number, path_flags & 1, path))
 
 
 def _hash_of(caller: Caller, found: Stat) -> tuple[int, int]:
@@ -397,10 +397,10 @@ PREOPENS: Final = {
 _FAST_FUNCTIONS: Final = {  # the forms that rewritten components call (`component/quick_calls.py`)
     "ww-read": _function(_read_text, tuple_of(encoded_text, boolean), parameters("resource", "u64", "u64")),
     "ww-write": _function(_write_text, u64, parameters("resource", "text", "u64")),
-    "ww-stat": _function_returning_words(_quick_stat, 13),
-    "ww-stat-at": _function_returning_words(_quick_stat_at, 13, "u32", "string"),
-    "ww-metadata-hash": _function_returning_words(_metadata_hash, 3),
-    "ww-metadata-hash-at": _function_returning_words(_quick_hash_at, 3, "u32", "string"),
+    "ww-stat": _function_returning_u64s(_quick_stat, 13),
+    "ww-stat-at": _function_returning_u64s(_quick_stat_at, 13, "u32", "string"),
+    "ww-metadata-hash": _function_returning_u64s(_metadata_hash, 3),
+    "ww-metadata-hash-at": _function_returning_u64s(_quick_hash_at, 3, "u32", "string"),
 }
 TYPES: Final = {
     **_FAST_FUNCTIONS,

@@ -62,7 +62,7 @@ __all__ = [
 BUFFER: Final = 64 << 10
 """The buffer size that a socket reports."""
 NANOSECONDS: Final = 1_000_000_000
-EPHEMERAL: Final = (49_152, 65_536)
+EPHEMERAL_PORT_RANGE: Final = (49_152, 65_536)
 """The range of local ports for sockets that are bound to port 0."""
 _BROADCAST: Final = IPv4Address("255.255.255.255")
 _WILDCARD_ADDRESSES: Final = {"ipv4": ("ipv4", (0, (0,) * 4)), "ipv6": ("ipv6", (0, 0, (0,) * 8, 0))}
@@ -98,7 +98,7 @@ class _Socket:
     def bind(self, address: Any) -> None:
         """Set the local address; port 0 stands for a random one."""
         family, (port, *rest) = address
-        self.local = family, (port or random.randrange(*EPHEMERAL), *rest)  # noqa: S311 - a port is not secret
+        self.local = family, (port or random.randrange(*EPHEMERAL_PORT_RANGE), *rest)  # noqa: S311 - a port is not secret
 
     def ready(self, waker: Waker) -> bool:
         """Return True if `finish-connect` has a result, or if no connection attempt was started."""
@@ -323,7 +323,7 @@ _bool_or_error = result(boolean, enumeration)
 _done = result(None, enumeration)
 _size = result(u64, enumeration)
 _count = result(u32, enumeration)
-_short = result(u8, enumeration)
+_u8_or_error = result(u8, enumeration)
 _ipv4 = tuple_of(*[u8] * 4)
 _ipv6 = tuple_of(*[u16] * 8)
 _socket_address = variant(
@@ -374,7 +374,7 @@ TCP: Final = {
         "set-keep-alive-interval": ComponentFunction(_ignore_option, _done),
         "keep-alive-count": ComponentFunction(_constant_getter(9), _count),
         "set-keep-alive-count": ComponentFunction(_ignore_option, _done),
-        "hop-limit": ComponentFunction(_constant_getter(64), _short),
+        "hop-limit": ComponentFunction(_constant_getter(64), _u8_or_error),
         "set-hop-limit": ComponentFunction(_ignore_option, _done),
         "receive-buffer-size": ComponentFunction(_constant_getter(BUFFER), _size),
         "set-receive-buffer-size": ComponentFunction(_ignore_option, _done),

@@ -88,7 +88,7 @@ def _wake_loop(caller: Caller, identifier: int) -> None:
         caller.threads.notify(identifier)
 
 
-def _run_alone(caller: Caller, alone: bool) -> None:
+def _set_exclusive_thread(caller: Caller, alone: bool) -> None:
     if caller.threads is not None:
         caller.threads.exclusive = caller.threads.current if alone else None
 
@@ -109,7 +109,7 @@ THREADS: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "yield-turn": ComponentFunction(_yield_turn, takes=parameters()),
     "drop-handle": ComponentFunction(_drop_handle, takes=parameters("u32"), inline=True),
     "wake-loop": ComponentFunction(_wake_loop, takes=parameters("u32"), inline=True),
-    "run-alone": ComponentFunction(_run_alone, takes=parameters("bool"), inline=True),
+    "run-alone": ComponentFunction(_set_exclusive_thread, takes=parameters("bool"), inline=True),
     "count": QuickFunction(_count, u32),
     "describe": ComponentFunction(_describe, takes=parameters("string"), inline=True),
 }

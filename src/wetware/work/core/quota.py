@@ -49,7 +49,7 @@ class WorkQuota:
         self._limit = limit
         self._usage: dict[str, _Usage] = {}
 
-    def _of(self, account: str) -> _Usage:
+    def _account_usage(self, account: str) -> _Usage:
         usage = self._usage.get(account)
         if usage is None:
             usage = self._usage[account] = _Usage(self._limit(account))
@@ -75,7 +75,7 @@ class WorkQuota:
 
     def record_change(self, place: RecordKey, value: bytes | None) -> None:
         """Count a changed record. A value of None means that it was deleted."""
-        usage = self._of(place.account)
+        usage = self._account_usage(place.account)
         if usage.quota is None:
             return
         key = str(place)
@@ -89,7 +89,7 @@ class WorkQuota:
 
     def admit(self, account: str, puts: Mapping[str, bytes], deletes: Iterable[str] = ()) -> None:
         """Raise `LimitError` if a transaction would take an account over its quota."""
-        usage = self._of(account)
+        usage = self._account_usage(account)
         if usage.quota is None:
             return
         growth = sum(_size(key, value) for key, value in puts.items())
@@ -109,7 +109,7 @@ class WorkQuota:
 
         Return None if the account still has space.
         """
-        usage = self._of(account)
+        usage = self._account_usage(account)
         if usage.quota is None or usage.results < usage.quota:
             return None
         return Limit("results", usage.results, usage.quota)

@@ -186,7 +186,7 @@ class SecretStore:
             with contextlib.suppress(LocalError):  # a damaged record names no blob
                 await self._forget(BlobCid.parse(Envelope.read(record.value).blob), account)
 
-    async def count_sealed_with(self, keys: Collection[bytes]) -> int:
+    async def count_secrets_using_keys(self, keys: Collection[bytes]) -> int:
         """Return the number of secrets that need one of the cluster keys with these ids."""
         count = 0
         async for item in Store(self._service.internal_handle(RECORD_PREFIX)).items():

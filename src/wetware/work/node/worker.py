@@ -114,7 +114,7 @@ class Worker:
         while True:
             try:
                 async with contextlib.AsyncExitStack() as self._held:
-                    await self._follow_and_work()
+                    await self._watch_and_run_tasks()
             except WetwareError as error:
                 if str(error) != logged:
                     _log.warning("this node cannot start work for now: %s", error)
@@ -169,7 +169,7 @@ class Worker:
                     _log.debug("cannot store why work waits: %s", error)
             await self._waiting_records_changed.wait()
 
-    async def _follow_and_work(self) -> None:
+    async def _watch_and_run_tasks(self) -> None:
         """Watch the store, and claim and run tasks, until this node loses its lease."""
         self.mine = 0
         try:
@@ -310,7 +310,7 @@ class Worker:
             for queue in queues:
                 runner.hold(queue, error)
         if claimed < len(choices):
-            free = await self._unclaimed(choices)
+            free = await self._filter_unclaimed_tasks(choices)
             for choice in choices:
                 if choice in free:
                     runner.claiming.discard(choice.place)
@@ -373,7 +373,7 @@ class Worker:
             }
         return 0
 
-    async def _unclaimed(self, choices: list[ClaimCandidate]) -> list[ClaimCandidate]:
+    async def _filter_unclaimed_tasks(self, choices: list[ClaimCandidate]) -> list[ClaimCandidate]:
         """Return the chosen tasks that no node has claimed, judging by their record versions."""
         while True:
             try:

@@ -51,7 +51,7 @@ _UNPACK_U32_U16_U16: Final = Struct("<IHH").unpack_from
 _UNPACK_U16_U16_U32: Final = Struct("<HHI").unpack_from
 _UNPACK_TWO_U16: Final = Struct("<HH").unpack_from
 _UNPACK_TWO_U32: Final = Struct("<II").unpack_from
-_CALL_DATA: Final = Struct("<IHHQ").unpack_from
+_UNPACK_CALL_DATA: Final = Struct("<IHHQ").unpack_from
 
 # Fast paths for the layouts that this library writes (and, for results, the C++ implementation). They read
 # the fields from byte 24 on, after the pointers have been compared.
@@ -340,7 +340,7 @@ class Decoder:
         s, o, q, e = _struct(m, s, p)
         if q - o < 16 or e - q < 16:
             raise DecodeError("Call message has no target or params")
-        number, method, send_to, interface = _CALL_DATA(s, o)
+        number, method, send_to, interface = _UNPACK_CALL_DATA(s, o)
         if send_to not in (CALLER, YOURSELF):
             self._encoder.unimplemented(m)
             return

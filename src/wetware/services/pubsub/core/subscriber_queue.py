@@ -28,7 +28,7 @@ __all__ = ["MAILBOX_BYTES", "Mailbox", "Message", "Quota"]
 MAILBOX_BYTES: Final = 4 << 20
 _OVERHEAD_BYTES: Final = 64
 """The bytes charged per message in addition to its content, so that empty messages are bounded too."""
-_MAX_GAP: Final = 1 << 60
+_MAX_LOST_MESSAGE_COUNT: Final = 1 << 60
 
 
 class Message(NamedTuple):
@@ -121,7 +121,9 @@ class Mailbox:
     def record_lost(self, count: int) -> None:
         """Record that `count` messages were lost in transit."""
         was_empty = self.is_empty
-        self._gap = min(self._gap + count, _MAX_GAP)  # `count` comes from another node, so cap it
+        self._gap = min(
+            self._gap + count, _MAX_LOST_MESSAGE_COUNT
+        )  # `count` comes from another node, so cap it
         self.dropped += count
         if was_empty:
             self._wake()
