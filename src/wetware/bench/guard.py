@@ -110,7 +110,10 @@ async def _count_instructions(name: str, runs: int) -> int:
 
 
 async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
-    """Run the counting program and return its stdout, or its stderr if `below` names a wrapper command."""
+    """Run the program that counts operations, and return its stdout.
+
+    If `below` specifies a wrapper command, run the program under that command, and return stderr instead.
+    """
     process = await asyncio.create_subprocess_exec(
         *(*below, sys.executable, "-m", "wetware.bench.guard_counts", *words),
         env={**os.environ, "PYTHONHASHSEED": "0"},

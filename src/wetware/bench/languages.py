@@ -38,8 +38,8 @@ class Program:
     """The benchmark program in one language.
 
     Attributes:
-        native: the command that runs the program natively. Missing if there is no compiler.
-        guest: the WebAssembly file that a node runs. Missing if it could not be built.
+        native: the command that runs the program natively; None if there is no compiler.
+        guest: the WebAssembly file that a node runs; None if the file could not be built.
         compiler: the compiler of the native program.
         missing: the files that could not be built, and why.
     """
@@ -159,7 +159,10 @@ def guests_are_current() -> bool:
 
 
 def _make_guests(rustc: str = "/usr/bin/rustc") -> None:
-    """Compile the packaged guests, by default with Debian's rustc, which supports the target."""
+    """Compile the packaged guest programs.
+
+    The default compiler is Debian's rustc, which supports the WebAssembly target.
+    """
     options = ["-target", "wasm32-wasi", "-O2", "-s", "-ffp-contract=off", "-lm"]
     _run([*find_zig(), "cc", *options, "-o", str(PROGRAMS / "c.wasm"), str(PROGRAMS / "kernels.c")])
     options = ["--edition", "2021", "--target", "wasm32-wasi", f"--remap-path-prefix={PROGRAMS}=."]

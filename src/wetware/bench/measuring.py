@@ -83,7 +83,7 @@ def available_cpus() -> list[int]:
 
 @contextlib.contextmanager
 def pinned_to_cpus(count: int, pids: Sequence[int] = ()) -> Iterator[None]:
-    """Restrict all threads of this process, and of `pids`, to this number of processors."""
+    """Restrict all threads of this process, and of the processes in `pids`, to `count` processors."""
     usual = set(available_cpus())
     try:
         _set_affinity([os.getpid(), *pids], set(sorted(usual)[:count]))

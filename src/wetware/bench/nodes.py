@@ -66,7 +66,8 @@ async def started_nodes(
 
     Args:
         options: the options of `ww start` for each node.
-        observed: where each node writes the observations of `observed_node.py`. By default none are made.
+        observed: for each node, the file to which `observed_node.py` writes its observations. By default, the
+            nodes are not observed.
     """
     async with contextlib.AsyncExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))

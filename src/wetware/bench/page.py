@@ -26,7 +26,10 @@ td.number { text-align: right; font-variant-numeric: tabular-nums; } img { max-w
 
 
 def page(machine: Mapping[str, object], sections: Sequence[Section]) -> str:
-    """Return the study as HTML. Without matplotlib, it has only tables and says what to install."""
+    """Return the benchmark report as HTML.
+
+    If matplotlib is missing, the report has only tables, and says what to install.
+    """
     parts = [
         '<!doctype html><html lang="en"><meta charset="utf-8"><title>wetware: performance</title>',
         f"<style>{_STYLE}</style><h1>wetware: performance</h1>",

@@ -33,7 +33,8 @@ class Chart:
     Attributes:
         series: the points of each line, or the bar heights of each group, by name.
         groups: the labels below the bars. Empty for a line chart.
-        guide: the height of a reference line in a bar chart. In a line chart, "x" draws y = x.
+        guide: the height of a reference line in a bar chart. In a line chart, the value "x" draws the line y
+            = x.
     """
 
     title: str
@@ -52,8 +53,8 @@ class Section:
         name: the part's name on the command line.
         about: what was measured, in a sentence or two.
         settings: sizes, repetitions and compiler versions.
-        left_out: the figures that could not be measured on this machine, and why.
-        failed: the figures that exceeded their bounds.
+        left_out: the values that could not be measured on this machine, and why.
+        failed: the measured values that exceeded their bounds.
     """
 
     name: str

@@ -59,7 +59,8 @@ def accessors(name: str, kind: str, type_: Any, offset: int, default: Any) -> Ac
         kind: the name of its type in the annotation.
         type_: the class of an enum, struct, group or interface, or the list type of a list.
         offset: its position, in units of its size.
-        default: its default. For a struct, list or AnyPointer, a message that contains the default.
+        default: the field's default value. For a struct, list or AnyPointer, this is a message that contains
+            the default value.
     """
     if kind in FORMATS:
         return data_accessors(name, kind, type_, offset, default)

@@ -71,7 +71,10 @@ class Client:
         return start_stream(hook, interface_id, method_id, content)
 
     def _release(self) -> None:
-        """Release the capability (see `release`). Private, because public names belong to the interface."""
+        """Release the capability (see `release`).
+
+        This method is private so that its name cannot clash with a method of the Cap'n Proto interface.
+        """
         self._hook = None
 
     def __enter__(self) -> Self:

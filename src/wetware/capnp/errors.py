@@ -27,7 +27,7 @@ class DecodeError(RemoteError):
 
 
 class MessageLimitError(LimitError, RemoteError):
-    """A received message exceeds a limit of its reader: traversal, nesting, segments or size."""
+    """A received message exceeds a reader's limit on traversal, nesting depth, segment count or size."""
 
 
 class EncodeError(LocalError):

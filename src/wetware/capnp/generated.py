@@ -159,7 +159,7 @@ class Pipeline(pending.Pipeline):
 
 
 class Empty(StructReader, size=(0, 0), id=0):
-    """The parameters or results of a method that has none."""
+    """An empty struct, used for methods that have no parameters or no results."""
 
     __slots__ = ()
     if TYPE_CHECKING:
@@ -178,7 +178,7 @@ class Empty_Builder(Empty, StructBuilder):  # noqa: N801 - as generated ones are
 
 
 class Empty_Promise(PendingCall[Empty]):  # noqa: N801 - as above
-    """A call without results."""
+    """A pending call of a method that has no results."""
 
     __slots__ = ()
 

@@ -43,7 +43,7 @@ NO_PIPELINING = 1
 
 
 class Postponed:
-    """The type of `LATER`."""
+    """The type of the sentinel `LATER`, which a handler returns to answer its call later."""
 
     __slots__ = ()
 
@@ -171,6 +171,6 @@ class Context(Protocol):
     def tail_call(self, target: Hook, interface_id: int, method_id: int, content: Content) -> None:
         """Use another call's results as this call's results. The handler must then return None.
 
-        If possible, the results bypass this vat.
+        If possible, the results bypass this vat (RPC endpoint).
         """
         ...

@@ -31,7 +31,7 @@ class Method(Member):
 
     Args:
         number: its number in the interface.
-        spelled: its name in the schema, if that cannot be derived from the Python name.
+        spelled: the method's name in the schema, if that name cannot be derived from the Python name.
     """
 
     declared: Any
@@ -56,7 +56,7 @@ class Method(Member):
         return None if text.startswith("_rt.Awaitable") else resolve_name(self.owner, text)
 
     def make(self) -> Any:
-        """Create the function that makes the call."""
+        """Create the client function that sends a call of this method."""
         builder, promise = self.params().Builder, self.promise()
         values = {"id": self.owner._id, "number": self.number, "params": builder, "promise": promise}
         if promise is None:
@@ -71,7 +71,7 @@ class Method(Member):
         return made
 
     def info(self) -> MethodInfo:
-        """Describe the method for traces, errors and membranes."""
+        """Return the method's description, for use in traces, errors and membranes (proxies)."""
         promise = self.promise()
         results = StructReader if promise is None else promise._results
         name = self.owner._interface_name

@@ -39,7 +39,7 @@ def to_json(struct: StructReader, *, indent: int | None = None) -> str:
 
 
 def to_json_value(value: Any, *, wide: bool = False) -> Any:
-    """Convert a value for the `json` module. `wide` marks 64-bit integers."""
+    """Convert a value to a form that the `json` module can encode. `wide` is true for 64-bit integers."""
     if isinstance(value, StructReader):
         kind = type(value)
         long: frozenset[str] = getattr(kind, "_wide", frozenset())

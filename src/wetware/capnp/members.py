@@ -85,7 +85,7 @@ class Member:
         self.replace(self.owner, self.make())
 
     def replace(self, owner: type, made: Any) -> None:
-        """Set `made` as a class attribute under the member's name and each of its aliases."""
+        """Set the object `made` as a class attribute, under the member's name and each of its aliases."""
         for name in self.names():
             setattr(owner, name, made)
 
@@ -143,11 +143,11 @@ class Field(Member):
     """A field of a struct or group.
 
     Args:
-        offset: its position in its section, in units of its size, as the schema compiler counts. For a
-            union's `which`, the position of the discriminant.
+        offset: the field's position in its section, in units of the field's size, as reported by the schema
+            compiler. For a union's `which`, this is the position of the discriminant.
         tag: the discriminant value of this union member, or None outside a union.
         default: the default. For a struct, list or AnyPointer, a message that contains the default.
-        of: returns the list type, if the annotation does not name it.
+        of: returns the list type, if the annotation does not specify that type.
         doc: the comment from the schema.
     """
 
@@ -243,7 +243,10 @@ def int64_fields(cls: Any) -> frozenset[str]:
 
 
 class HasFieldProperty(Member):
-    """Tells whether a field is set, which distinguishes a null struct from one with default values."""
+    """A property that tells whether a field is set.
+
+    It distinguishes a null struct from a struct with default values.
+    """
 
     def __init__(self, field: str) -> None:
         self.field = field

@@ -132,7 +132,9 @@ def await_or_undo(call: PendingCall[R_co], undo: Callable[[], object]) -> Genera
 
 
 def when_done(call: PendingCall[Any], see: Callable[[Any, BaseException | None], object]) -> None:
-    """Call `see` when a call completes, with the call's results, or with None and the call's error.
+    """Call the callback `see` when a call completes.
+
+    The callback receives the call's results and None on success, or None and the error on failure.
 
     `see` runs while the connection is processing messages, so it must not block or raise.
     """

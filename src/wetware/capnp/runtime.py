@@ -283,7 +283,8 @@ def reset(struct: StructBuilder, data: tuple[tuple[int, int], ...], pointers: tu
 
     Args:
         struct: the struct that contains the group.
-        data: the byte offset and size of each data field. A negative size is a negated bit mask.
+        data: the byte offset and size of each data field. For a Bool field, the size is replaced by the
+            field's bit mask, negated.
         pointers: the byte offset of each pointer.
     """
     s, o = struct._s, struct._o
@@ -388,8 +389,9 @@ def outcome(kind: type[StructBuilder], given: Any) -> Outcome:
 
     Args:
         kind: the builder class of the method's results.
-        given: None for default results, a mapping of fields, a struct, `LATER`, or a call that was not
-            awaited, whose results become this call's. A builder that is its message's root is not copied.
+        given: the method's return value. This is None for default results, a mapping of fields, a struct,
+            `LATER`, or a call that was not awaited, whose results become the results of this call. A builder
+            that is the root of its message is not copied.
     """
     if given is None or given is hooks.LATER:
         return given

@@ -50,7 +50,7 @@ PICKLE_LIMITS = Limits(traversal_words=1 << 40, message_bytes=1 << 40)
 
 
 class StructReader(wire.StructReader):
-    """The base of every generated reader class, with the usual behaviour of a Python value."""
+    """The base of every generated reader class, which makes structs behave like ordinary Python values."""
 
     __slots__ = ()
 
@@ -356,7 +356,9 @@ def fill_list(target: Any, values: Any) -> None:
 
 
 def write_converted(value: Any, write: Callable[[Any], object], read: Callable[[], Any]) -> None:
-    """Write a value to a field. If the value does not fit, try it as a number, bytes or an enum value.
+    """Write a value to a field.
+
+    If the value does not fit, try converting it to a number, bytes or an enum value.
 
     A Bool field accepts only a bool, not `"false"` or 0. No other field accepts a bool.
     """

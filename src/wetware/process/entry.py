@@ -45,10 +45,10 @@ class Entry:
 
     Attributes:
         pid: the number of the process in this table.
-        ppid: the pid of the parent at the spawn, 1 for children of INIT. It does not change when the parent
-            ends.
+        ppid: the pid of the parent when the process was spawned; 1 for children of INIT, the root process.
+            The value does not change when the parent ends.
         reason: the exit reason; None until the fiber has stopped permanently.
-        created: the time of the spawn as the caller gave it, in seconds since the epoch.
+        created: the spawn time that the caller supplied, in seconds since the epoch.
         suspended: whether the scheduler has suspended the fiber; False if the process was paused by its own
             handler.
         may_spawn: False as soon as the process or any of its ancestors is ending.

@@ -26,12 +26,12 @@ class InitError(LocalError):
 
 
 def init_error(verb: str) -> InitError:
-    """Return the error for an operation that is not allowed on INIT."""
+    """Return the error for an operation that is not allowed on process 1 (INIT)."""
     return InitError(f"process {INIT_PID} is the root of the process tree and cannot be {verb}")
 
 
 def limit_reached(name: str, used: int, allowed: int, whose: str) -> LimitError:
-    """Return the error for a reached limit."""
+    """Return the error for a limit that has been reached."""
     return LimitError(
         f"limit on {name} reached: {used} of {allowed} for {whose}; end some or raise the limit",
         limit=name,
@@ -41,7 +41,9 @@ def limit_reached(name: str, used: int, allowed: int, whose: str) -> LimitError:
 
 
 def illegal_stimulus_error(stimulus: object, entry: Entry) -> InternalError:
-    """Return the error for an event that is illegal in the process's state.
+    """Return the error for an event that is illegal in the process's current state.
+
+    The error message describes the process.
 
     Its text describes the process.
     """

@@ -74,14 +74,14 @@ class Continue:
 
 @record(slots=True)
 class DeliverPause:
-    """Call the `pause` handler of the guest."""
+    """An instruction to call the guest's `pause` handler."""
 
     entry: Entry
 
 
 @record(slots=True)
 class DeliverResume:
-    """Call the `resume` handler of the guest."""
+    """An instruction to call the guest's `resume` handler."""
 
     entry: Entry
 

@@ -68,7 +68,7 @@ def amount(limit: str, value: float) -> str:
 
 
 class ExitReason:
-    """Why a process exited. The subclasses in this module are the only possible reasons.
+    """The reason why a process exited. The subclasses in this module are the only possible reasons.
 
     Attributes:
         kind: the reason's name, as it appears in JSON and on the command line.
@@ -166,12 +166,13 @@ class Shutdown(ExitReason):
 
 @record(frozen=True, slots=True)
 class Linked(ExitReason):
-    """A process linked to this one ended.
+    """The process was ended because a process linked to it ended.
 
     Attributes:
         origin: the process whose exit started the chain: a pid, or the name of a remote process.
         via: the directly linked process that exited; the same as `origin` if the chain has one link.
-        lost: whether the node of the origin was lost, so that the origin may still run.
+        lost: whether the node of the `origin` process was lost, in which case that process may still be
+            running.
     """
 
     origin: Hashable
@@ -204,8 +205,8 @@ class Limit(ExitReason):
             on.
         used: the amount used or requested, in the unit of the limit; None if unknown.
         allowed: the amount that is allowed, in the same unit; None if unknown.
-        then: how the process exited after a request for more was refused; empty if the limit itself ended the
-            process.
+        then: how the process exited after its request for more of the resource was refused; empty if the
+            limit itself ended the process.
     """
 
     which: str
@@ -216,12 +217,12 @@ class Limit(ExitReason):
 
     @property
     def wait_code(self) -> int:
-        """0xefffffff for the deadline, 0xcfffffff for every other limit."""
+        """The value that `wait` returns: 0xefffffff for the deadline, and 0xcfffffff for any other limit."""
         return 0xEFFF_FFFF if self.which == DEADLINE else 0xCFFF_FFFF
 
     @property
     def exit_status(self) -> int:
-        """124 for the deadline, like the `timeout` command; 125 for every other limit."""
+        """The exit status: 124 for the deadline (like the `timeout` command), or 125 for any other limit."""
         return 124 if self.which == DEADLINE else 125
 
     def __str__(self) -> str:

@@ -51,7 +51,10 @@ SpawnRecord = tuple[Entry, Entry | None, Entry | None, tuple[Hashable, ...]]
 
 @record(slots=True)
 class RefusalRecord:
-    """Records that the process table refused an event, or a spawn under `ppid`, and the error's type."""
+    """A record of an event that the process table refused, with the type of the error.
+
+    For a refused spawn, `ppid` is the pid of the requested parent.
+    """
 
     stimulus: Stimulus | None
     ppid: int
@@ -62,7 +65,7 @@ class Recorder:
     """A ring buffer of the process table's most recent input events (stimuli), for debugging.
 
     Args:
-        length: the number of stimuli.
+        length: the number of events to keep.
     """
 
     __slots__ = ("_ring", "add")
@@ -147,7 +150,7 @@ class _Writer:
 
     # --- records ---
     def lines(self, record: Stimulus | SpawnRecord | RefusalRecord) -> Iterator[str]:
-        """Write one record."""
+        """Yield the transcript lines for one recorded event."""
         if isinstance(record, tuple):
             entry, by, link_to, monitors = record
             options = self._option("by", by) + self._option("link", link_to)

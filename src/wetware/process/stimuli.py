@@ -58,7 +58,8 @@ class Spawn:
         ppid: the parent's pid. If it is 0 or unknown, the requesting process becomes the parent, so that the
             child cannot outlive it. If the node itself requests the spawn, the parent is then INIT (process
             1).
-        parent: the parent itself, instead of its pid; refused if it has exited.
+        parent: the parent's entry, as an alternative to `ppid`. The request is refused if this parent has
+            exited.
         budget: the limits shared by the process and its descendants.
         now: seconds since the epoch.
         what: the executor's object for the process.
@@ -66,7 +67,8 @@ class Spawn:
         link_to: a process to link the new one with, before any of its code runs.
         monitors: tokens of the process's initial monitors.
         max_children: the limit on the children of the process; None for the table's default.
-        owner: the account for which the process runs; None for that of the requesting process, if any.
+        owner: the account for which the process runs; None to use the account of the requesting process, if
+            there is one.
 
     Refused, without any effect and without using a pid:
         EndingError: the requesting process, `link_to` or the parent is ending or has ended; or an ancestor of
@@ -179,8 +181,8 @@ class HandlerRegistered:
 class Link:
     """Link two processes, so that when either exits the other is ended. Idempotent and symmetric.
 
-    If one has already exited, the other is ended immediately; if one is ending, the other is ended after it.
-    Linking a process to itself has no effect.
+    If one has already exited, the other is ended immediately; if one is still ending, the other is ended once
+    the first has exited. Linking a process to itself has no effect.
 
     Refused:
         InitError: one of them is INIT.

@@ -84,7 +84,7 @@ class ProcessTable:
         max_links: the maximum number of links per process, local and remote combined.
         max_monitors: the maximum number of monitors per process.
         max_waits: the maximum number of pending waits per process.
-        recorded: the number of recent stimuli to retain for `transcript`.
+        recorded: the number of recent input events to retain for `transcript`.
 
     Attributes:
         links: the links, and their limit.
@@ -135,7 +135,7 @@ class ProcessTable:
     # --- queries --------------------------------------------------------------------------------------
 
     def __len__(self) -> int:
-        """The number of processes, without INIT."""
+        """Return the number of processes, excluding the root process (INIT)."""
         return len(self._by_pid)
 
     def __iter__(self) -> Iterator[Entry]:
@@ -150,7 +150,7 @@ class ProcessTable:
     def snapshot(
         self, activity: Callable[[Entry], Activity] | None = None, *, root: Entry | None = None
     ) -> list[Row]:
-        """Return a row for every process, by pid.
+        """Return a row for every process, ordered by pid.
 
         Args:
             activity: returns the scheduler's state of an alive process: runnable, running or waiting.

@@ -29,11 +29,12 @@ class Row(NamedTuple):
 
     Attributes:
         pid: the number of the process.
-        ppid: the pid of the parent at the spawn.
-        state: the state, using the scheduler's state for an alive process.
+        ppid: the pid of the parent when the process was spawned.
+        state: the state of the process. For a process in the `alive` state, this is the scheduler's state.
         reason: why the process is ending; None if it is not.
         created: the time of the spawn, in seconds since the epoch.
-        suspended: whether the scheduler suspends it (a `paused` process may have paused by its own handler).
+        suspended: whether the scheduler has suspended the process. A `paused` process may instead have been
+            paused by its own handler.
         children: the number of children.
         links: the number of links, local and remote.
         cpu_seconds: CPU time used.
@@ -94,7 +95,7 @@ def row(entry: Entry, activity: Callable[[Entry], Activity] | None) -> Row:
 
 
 def listing(entries: Iterable[Entry], activity: Callable[[Entry], Activity] | None) -> list[Row]:
-    """Return the rows of these processes, by pid."""
+    """Return the rows of these processes, ordered by pid."""
     return [row(entry, activity) for entry in sorted(entries, key=_pid)]
 
 

@@ -49,7 +49,7 @@ _RESULT_HEADER = struct.Struct("<QBI")
 
 
 class Verdict(enum.Enum):
-    """The outcome of an entry."""
+    """The outcome of applying a log entry to the table of client sessions."""
 
     OPENED = "opened"
     """A session was opened. Its id is the entry's index, and the result is the request's nonce."""

@@ -47,7 +47,7 @@ def bind_type(nodes: Mapping[int, Node], t: Type, around: Brand) -> Type:
 def bind_brand(nodes: Mapping[int, Node], node_id: int, brand: Brand, around: Brand) -> Brand:
     """Return the type parameter bindings (brand) of a schema node that another node refers to.
 
-    The result includes the bindings that are inherited from `around`.
+    The result includes the bindings that are inherited from the enclosing bindings, `around`.
     """
     given = {
         scope: tuple(None if one is None else bind_type(nodes, one, around) for one in bindings)

@@ -30,10 +30,11 @@ class Imports:
     """The modules that one generated module needs.
 
     Attributes:
-        nodes: all nodes of the request.
+        nodes: all schema nodes in the compiler's request.
         file: the file that the module is generated from.
         package: whether the module is in a package, as far as is known at generation time.
-        statements: the lines that import each module, by its name here.
+        statements: the source lines that import each module, keyed by the module's name in the generated
+            code.
     """
 
     nodes: Mapping[int, Node]

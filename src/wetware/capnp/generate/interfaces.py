@@ -25,9 +25,9 @@ class InterfaceWriter:
     """Generates the Python source code for one interface.
 
     Args:
-        plan: the module's names.
+        plan: the naming plan of the module.
         node: the interface.
-        brand: what its type parameters are bound to.
+        brand: the bindings of its type parameters.
     """
 
     def __init__(self, plan: NamingPlan, node: InterfaceNode, brand: Brand = ()) -> None:

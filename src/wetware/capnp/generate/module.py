@@ -37,7 +37,7 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
     """Return the source code of the module for a schema file.
 
     Args:
-        nodes: all nodes of the compiler's request.
+        nodes: all schema nodes in the compiler's request.
         file: the schema file.
         package: whether the module will be in a package.
     """
@@ -75,7 +75,7 @@ class GeneratedNode:
         bases: the names of its base classes in this module.
         body: the source lines of its classes.
         fields: the source lines of the `TypedDict` that describes its fields.
-        spelled: the statement that records the schema's names for an enum's values.
+        spelled: the statement that records the names that an enum's values have in the schema.
     """
 
     bases: list[str] = field(default_factory=list)

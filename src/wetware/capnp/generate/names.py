@@ -51,7 +51,10 @@ def method_name(name: str) -> str:
 
 
 def legacy_alias(name: str) -> str:
-    """Return the name with an underscore that version 1 gave this member, or "" if there was none."""
+    """Return this member's legacy name from version 1, which has a trailing underscore.
+
+    Return an empty string if the member has no legacy name.
+    """
     return name + "_" if name in LEGACY_RESERVED_NAMES else ""
 
 

@@ -66,10 +66,10 @@ class Alias:
     """A nested class, accessed through its enclosing class.
 
     Attributes:
-        name: its name in the enclosing class.
-        target: its own name in the module.
-        typed: whether type checkers may see it there; False if it would shadow a name of the module from the
-            annotations of the enclosing class.
+        name: the name of the nested class as an attribute of the enclosing class.
+        target: the module-level name of the nested class.
+        typed: whether type checkers may see the alias. False if the alias would shadow a module-level name in
+            the annotations of the enclosing class.
     """
 
     name: str
@@ -82,17 +82,17 @@ class NamingPlan:
     """The names of everything that one generated module defines or uses.
 
     Attributes:
-        nodes: all nodes of the request.
+        nodes: all schema nodes in the compiler's request.
         file: the file that the module is generated from.
         package: whether the module is in a package, as far as is known at generation time.
-        flat: the names of this file's own nodes.
+        flat: the module-level names of this file's own schema nodes.
         names: all names that are taken.
         imports: the modules referenced so far.
         constants: the names of this file's constants.
-        base_modules: the modules that hold base classes of this one.
+        base_modules: the modules that define base classes of this module's classes.
         special: the names of generic nodes with bound parameters.
-        others: the names of other files.
-        waiting: the bound generics that are still to be written.
+        others: the naming plans of other schema files.
+        waiting: the instantiations of generic types that still have to be generated.
     """
 
     nodes: Mapping[int, Node]
@@ -155,7 +155,7 @@ class NamingPlan:
         return found
 
     def assign(self) -> None:
-        """Give every node of this file its name."""
+        """Assign a Python name to every schema node of this file."""
         self.assign_in(self.nodes[self.file.id], "")
         for node in self.order():
             if isinstance(node, ConstNode):
@@ -183,7 +183,7 @@ class NamingPlan:
 
         Args:
             node: the enclosing node.
-            brand: what its type parameters are bound to.
+            brand: the bindings of its type parameters.
             hidden: names that type checkers know from a base class.
         """
         out = []
@@ -205,7 +205,7 @@ class NamingPlan:
         self.assign_in(self.nodes[node_id], self.flat[node_id] + "_")
 
     def defining_file_id(self, node_id: int) -> int:
-        """Return the id of the file that defines a node."""
+        """Return the id of the file that defines a schema node."""
         if node_id in self.flat:
             return self.file.id
         node = self.nodes.get(node_id)
@@ -218,7 +218,7 @@ class NamingPlan:
         return bind_brand(self.nodes, node_id, brand, around) if self.nodes[node_id].is_generic else ()
 
     def local_name(self, node_id: int) -> str:
-        """Return a node's name in its own module, without generic bindings."""
+        """Return a schema node's name in its own module, without generic bindings."""
         if node_id in self.flat:
             return self.flat[node_id]
         made = self.defining_plan(node_id)
@@ -414,9 +414,9 @@ class NamingPlan:
         return isinstance(struct, StructNode) and self.supports_pipelining(struct, t.brand, seen)
 
     def is_empty(self, node: Node | None) -> bool:
-        """Return whether a node is the empty parameter struct or empty result struct of a method."""
+        """Return whether a schema node is the empty parameter struct or empty result struct of a method."""
         return isinstance(node, StructNode) and node.scope_id == 0 and "$" in node.name and not node.fields
 
     def is_params(self, node: Node) -> bool:
-        """Return whether a node is the implicit parameter struct of a method."""
+        """Return whether a schema node is the implicit parameter struct of a method."""
         return node.scope_id == 0 and node.name.endswith("$Params")

@@ -47,9 +47,9 @@ class StructWriter:
     """Generates the Python source code for one struct or group.
 
     Args:
-        plan: the module's names.
+        plan: the naming plan of the module.
         node: the struct.
-        brand: what its type parameters are bound to.
+        brand: the bindings of its type parameters.
     """
 
     def __init__(self, plan: NamingPlan, node: StructNode, brand: Brand = ()) -> None:
@@ -88,7 +88,8 @@ class StructWriter:
     def fields_dict(self) -> list[str]:
         """Return the source lines of the `TypedDict` that describes the struct's fields.
 
-        It types both the keyword arguments of `new` and dictionaries that are passed instead of the struct.
+        The `TypedDict` is the type of the keyword arguments of `new`, and of dictionaries that are passed in
+        place of the struct.
         """
         name = f"{self.name}_Fields"
         fields = [

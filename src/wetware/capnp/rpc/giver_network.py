@@ -57,7 +57,7 @@ class GiverNetwork:
         return False
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:  # noqa: ARG002
-        """Refuse every provision."""
+        """Refuse every request to hand off a capability."""
         return None
 
     def connect(self, host: bytes, done: Callable[[Tables | None], None]) -> None:  # noqa: ARG002

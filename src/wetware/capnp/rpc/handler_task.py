@@ -126,7 +126,7 @@ class HandlerTask:
 def _resume(
     handler: Coroutine[Any, Any, Any], waits_for: Any, error: BaseException | None
 ) -> Generator[Any, None, Any]:
-    """Continue a coroutine that was started outside this task and waits for `waits_for`.
+    """Continue a coroutine that was started outside this task and is suspended on the object `waits_for`.
 
     An exception references its traceback's frames, which reference the call's arguments. No frame may keep
     the exception, or that cycle would keep the arguments alive until the next garbage collection.
@@ -152,7 +152,7 @@ def _resume(
 
 
 def settle_with_result(call: LocalCall, result: Any) -> None:
-    """Settle a call whose handler has returned."""
+    """Complete a call whose handler has returned."""
     if result is None:
         if not call.is_linked:
             call.finish(_EMPTY, None)
@@ -168,7 +168,7 @@ def settle_with_result(call: LocalCall, result: Any) -> None:
 
 
 def settle_with_error(call: LocalCall, error: BaseException, failures: FailureLog) -> None:
-    """Settle a call whose handler has raised."""
+    """Fail a call whose handler has raised an exception."""
     if isinstance(error, asyncio.CancelledError):
         call.finish(None, CallCancelledError("the callee cancelled the call"))
         return

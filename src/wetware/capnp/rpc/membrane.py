@@ -67,8 +67,8 @@ class Crossing:
         interface_id: the method's interface.
         method_id: the method's ordinal in that interface.
         content: the params; read them with `params`.
-        inward: True for a call to a wrapped object, False for a call from it to a capability that it was
-            given.
+        inward: True for a call to a wrapped object. False for a call from a wrapped object to a capability
+            that was passed to that object.
         results: the results, once they have arrived.
     """
 
@@ -131,7 +131,7 @@ def _not_permitted() -> FailedError:
 
 
 def only(methods: set[tuple[int, int]]) -> Check:
-    """Return a check that allows only the given methods to be called on wrapped objects.
+    """Return a membrane check that allows only the given methods to be called on wrapped objects.
 
     `methods` holds (interface id, method id) pairs. All calls from wrapped objects to the outside are
     allowed.
@@ -143,14 +143,14 @@ class Membrane:
     """A boundary around capabilities: any capability that passes through a wrapped one is wrapped too.
 
     Args:
-        check: decides each call; None allows all.
-        done: called for each answer, with the crossing and the error or None.
+        check: decides whether each call is allowed; None allows all calls.
+        done: called when each call completes, with the call's `Crossing` and its error or None.
         patient: whether the time spent waiting for checks is excluded from the callers' time limits.
 
     Attributes:
         calls: the number of calls.
         deciding: the time spent waiting for checks.
-        revoked: the error of all calls, after revocation.
+        revoked: the error with which all calls fail once the membrane has been revoked.
         under_way: the answers of the calls in flight.
     """
 
@@ -202,7 +202,7 @@ class Membrane:
         return kind(None if hook is None else self.wrap_hook(hook))
 
     def wrap_hook(self, hook: hooks.Hook) -> Cap:
-        """Like `wrap`, for a hook."""
+        """Wrap a capability like `wrap`, but given its low-level `Hook` instead of a client."""
         end = hook.resolved()
         if not isinstance(end, Cap):
             raise LocalError(f"cannot wrap a capability of the type {type(end).__name__}")
@@ -304,7 +304,7 @@ class Membrane:
         return None
 
     def ended(self, crossing: Crossing, error: BaseException | None) -> None:
-        """Report a settled call to the observer."""
+        """Report a completed call to the membrane's `done` callback."""
         if self._done is not None:
             try:
                 self._done(crossing, error)
@@ -312,7 +312,7 @@ class Membrane:
                 _runner.Runner.current().failures.record("a membrane's observer", failure)
 
     def revoke(self, reason: str = "the capability was revoked") -> None:
-        """Break every capability that was wrapped, and fail the calls in flight."""
+        """Disable every capability that this membrane has wrapped, and fail the calls in flight."""
         if self.revoked is not None:
             return
         self.revoked = error = DisconnectedError(reason)
@@ -327,9 +327,9 @@ class Membrane:
 
 
 def deciding(capabilities: Iterable[object]) -> list[Stopwatch]:
-    """Return the stopwatches that measure how long calls to these capabilities wait for checks.
+    """Return the stopwatches that measure how long calls to these capabilities wait for access checks.
 
-    There is one stopwatch for each membrane around the capabilities that was created with `patient`.
+    There is one stopwatch for each enclosing membrane that was created with `patient=True`.
     """
     watches: dict[int, Stopwatch] = {}
     for capability in capabilities:
@@ -355,7 +355,10 @@ def unwrap_membranes(cap: Cap) -> Cap:
 
 
 def check_failure_error(error: Exception) -> WetwareError:
-    """Convert an exception that a check raised to the error for the caller. Log it if it is unexpected."""
+    """Convert an exception from a membrane's check to the error that the caller receives.
+
+    Log the exception if it is unexpected.
+    """
     if isinstance(error, WetwareError):
         return error
     _runner.Runner.current().failures.record("a membrane's check", error)
@@ -418,7 +421,7 @@ class _ForwardedAnswer(Answer):
         self._forwarded_answer: Answer | None = within
 
     def arrived(self, answer: hooks.Answer) -> None:
-        """Settle with the outcome of the forwarded call."""
+        """Complete this answer with the outcome of the forwarded call."""
         within = self._forwarded_answer
         if self.done or within is None:
             return

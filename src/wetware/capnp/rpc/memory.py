@@ -95,8 +95,9 @@ class Pipe(Link):
         runner: the loop's runner.
         bootstrap: returns the bootstrap capability for the peer.
         options: the connection's options; a pipe has no keep-alive.
-        put: takes all the given bytes for the peer, and returns whether it accepts more. After it returns
-            False, it gets only the final bytes, until `resume_sending` is called.
+        put: a callback that consumes all the given bytes for the peer, and returns whether it can accept
+            more. After returning False, the callback receives no more bytes until `resume_sending` is called,
+            except for the final bytes of the connection.
         changed: called when `accepts_input` or `at_end` changes, or `waiting` changes while `put` is full.
     """
 
@@ -119,7 +120,7 @@ class Pipe(Link):
     def feed(self, data: bytes) -> bool:
         """Receive bytes from the peer; return whether more are accepted now.
 
-        After False, wait for `changed` before giving more.
+        If the result is False, wait for the `changed` callback before passing more bytes.
         """
         if not self._shut:
             self._process_input(self.peer.feed, data)

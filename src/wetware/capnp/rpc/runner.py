@@ -218,7 +218,7 @@ def server_of(hook: hooks.Hook | None) -> Any:
 
 
 def _write_before_waiting(_answer: hooks.Answer) -> None:
-    """Write a call before its task suspends, unless the call could be batched with other writes."""
+    """Send a call before the calling task suspends, unless the call could be batched with other writes."""
     runner = _cached_runner[0]
     if runner is not None and runner._ident == threading.get_ident():  # noqa: SLF001 - of this file
         runner.turns.flush_if_idle()

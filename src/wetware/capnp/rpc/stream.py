@@ -88,7 +88,7 @@ def _flow_control_of(hook: hooks.Hook) -> _FlowControl:
 
 
 class StreamingCall(Awaitable[None]):
-    """A streaming call in flight. Await it to wait for space in the window."""
+    """A streaming call in flight. Await this object to wait for space in the flow control window."""
 
     __slots__ = ("_flow",)
 
@@ -130,7 +130,10 @@ def window_waiter(client: Client) -> StreamingCall:
 
 
 async def drained(client: Client) -> None:
-    """Wait until every streaming call to the client's capability was answered; raises the first error."""
+    """Wait until every streaming call to the client's capability has been answered.
+
+    If any call failed, raise the first error.
+    """
     hook = client._hook  # noqa: SLF001 - the seam between clients and their hooks
     flow = _flows.get(hook) if hook is not None else None
     if flow is not None:

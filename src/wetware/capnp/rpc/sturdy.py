@@ -72,7 +72,8 @@ class Sealer:
     """Encrypts and authenticates byte strings.
 
     Args:
-        key: at least 32 random bytes, as from `secrets.token_bytes`. Tokens are valid only while it is kept.
+        key: at least 32 random bytes, as from `secrets.token_bytes`. Tokens stay valid only as long as this
+            key is kept.
         older: previous keys, whose tokens are still accepted.
     """
 
@@ -127,7 +128,8 @@ class SturdyRefs:
     Args:
         sealer: creates and opens the tokens.
         restore: returns the capability that was saved under a name, or None if it no longer exists.
-        limit: the maximum number of live saved capabilities, and of revoked named tokens.
+        limit: the maximum number of capabilities saved with `save_live`. The same limit applies to the number
+            of revoked tokens from `save`.
     """
 
     __slots__ = ("_limit", "_live", "_restore", "_sealer", "revoked")

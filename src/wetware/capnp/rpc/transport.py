@@ -71,8 +71,8 @@ class Options:
         patience: the timeout in seconds for answering a ping, and for reading queued bytes.
         message_deadline: the timeout in seconds for receiving one whole message.
         linger: the seconds that a graceful close waits for the peer.
-        tail_calls: whether calls that lead back to the peer are sent as tail calls. Off for peers that do not
-            support them (go-capnp).
+        tail_calls: whether calls that lead back to the peer are sent as tail calls. Disable this for peers
+            that do not support tail calls, such as go-capnp.
     """
 
     limits: Limits = field(default_factory=Limits)
@@ -149,7 +149,7 @@ class Link:
 
     @property
     def blocked(self) -> bool:
-        """Whether reading is paused because the peer does not read its answers."""
+        """Whether reading is paused because the peer is not reading the responses to its calls."""
         encoder = self.peer.encoder
         return bool(encoder.backlog) and encoder.queued_result_bytes > self.options.limits.pause_bytes
 
@@ -234,7 +234,8 @@ class StreamLink(Link):
 
     Attributes:
         silent: the seconds since the peer last sent anything, counted only while reading.
-        peer_name: what errors call the peer after it has closed the connection.
+        peer_name: the name by which error messages refer to the peer after the peer has closed the
+            connection.
     """
 
     def __init__(
@@ -319,7 +320,7 @@ class StreamLink(Link):
             self._start_coalescing()
 
     def eof_received(self) -> bool:
-        """Handle the peer's half-close; it may still read pending output."""
+        """Handle the peer's half-close. The peer may still read pending output."""
         self.ended(f"{self.peer_name} has closed the connection")
         return False
 

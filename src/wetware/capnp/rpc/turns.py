@@ -47,7 +47,8 @@ class WriteBatcher:
 
     Attributes:
         reading: whether received messages are being handled; set by the link.
-        last: whether the loop has nothing else to run in this iteration; set before a read (rule 2).
+        last: whether the loop has nothing else to run in this iteration. It is set before each read
+            (invariant 2 in the module docstring).
     """
 
     __slots__ = ("_agenda", "_callbacks", "_flush_due", "_loop", "_pending_writers", "last", "reading")

@@ -94,7 +94,9 @@ class Connection:
         return kind(self.link.peer.connection.bootstrap())
 
     def trace(self, say: Callable[[str], None] | None) -> None:
-        """Call `say` with one line per message, using the loaded schemas' names. None stops tracing.
+        """Call the callback `say` with one line of text per message, using the names in the loaded schemas.
+
+        Pass None to stop tracing.
 
         A trace shows targets, methods and sizes, but never payloads.
         """
@@ -174,7 +176,7 @@ class Listener:
         return int(self._server.sockets[0].getsockname()[1])
 
     async def close(self) -> None:
-        """Stop listening; open connections stay."""
+        """Stop listening. Existing connections stay open."""
         self._server.close()
 
 
@@ -246,7 +248,8 @@ class Vat:
         """Use a connected transport, such as one on which TLS has been negotiated.
 
         Args:
-            transport: its protocol is replaced by the connection's.
+            transport: the connected transport. Its asyncio protocol is replaced by the protocol of the new
+                connection.
             received: the bytes that were already read from it.
 
         Raises:
@@ -353,7 +356,7 @@ class Vat:
     # --- closing
 
     async def close(self) -> None:
-        """Close listeners and connections."""
+        """Close all listeners and connections."""
         self._closed = True
         for listener in list(self._listeners):
             await listener.close()

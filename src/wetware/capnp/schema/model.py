@@ -60,7 +60,8 @@ class Type:
     """The type of a field, a list element or a binding.
 
     Attributes:
-        kind: the kind of type. The kinds from `any_pointer` on are the forms of the schema's AnyPointer.
+        kind: the kind of type. `any_pointer` and the kinds listed after it are the variants of the schema's
+            AnyPointer.
         element: the element type, for `list`.
         type_id: the node's id for `enum`, `struct` and `interface`, or the scope's id for `parameter`.
         brand: the bindings of the node's type parameters.
@@ -100,11 +101,12 @@ class Field:
         name: its name in the schema.
         order: its position within the struct in the source text.
         tag: the discriminant value for a union member, otherwise None.
-        offset: in units of its own size for data fields, in pointers for pointer fields.
-        type: the type of a slot. None for a group.
-        default: the default of a slot.
+        offset: the field's position. The unit is the field's own size for a data field, and one pointer for a
+            pointer field.
+        type: the field's type; None for a group.
+        default: the field's default value, if the field is not a group.
         explicit_default: whether the schema specifies the default.
-        group_id: the group's node, for a group.
+        group_id: the id of the group's schema node, if the field is a group.
         doc: its doc comment.
     """
 

@@ -46,7 +46,7 @@ class AnyPointerBuilder(AnyPointerReader):
         clear(self._m, self._s, self._p)
 
     def init_struct(self, kind: type[B]) -> B:
-        """Allocate a new struct of type `kind` and point to it."""
+        """Allocate a new struct of type `kind`, and set this pointer to the struct."""
         return new_struct(kind, self._m, self._s, self._p)
 
     def get_struct(self, kind: type[B]) -> B:
@@ -54,15 +54,15 @@ class AnyPointerBuilder(AnyPointerReader):
         return get_struct(kind, self._m, self._s, self._p)
 
     def init_list(self, kind: ListType[T], count: int) -> ListBuilder[T]:
-        """Allocate a new list of `count` elements and point to it."""
+        """Allocate a new list of `count` elements, and set this pointer to the list."""
         return kind.init_at(self._m, self._s, self._p, count)
 
     def set_list(self, kind: ListType[T], values: Any) -> None:
-        """Point to a new list of type `kind` with these values."""
+        """Set this pointer to a new list of type `kind` with these values."""
         kind.write_at(self._m, self._s, self._p, values)
 
     def set_struct(self, value: StructReader) -> None:
-        """Point to a deep copy of `value`."""
+        """Set this pointer to a deep copy of `value`."""
         StructBuilder(self._m, self._s, self._p, self._p, self._p + 8, 64)._set_struct(0, value)
 
     def set_text(self, value: str) -> None:
@@ -101,7 +101,10 @@ class AnyPointerBuilder(AnyPointerReader):
 
 
 def _copy(m: Arena, s: bytearray, p: int, value: AnyPointerReader | ListReader[Any]) -> None:
-    """Copy a list or a pointer's target, and point the null pointer at byte `p` of segment `s` to it."""
+    """Copy a list or a pointer's target.
+
+    Then set the null pointer at byte `p` of segment `s` to point to the copy.
+    """
     if isinstance(value, AnyPointerReader):
         copy_pointer(m, s, p, value._m, value._s, value._p, value._d)
     else:

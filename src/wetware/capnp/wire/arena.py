@@ -28,7 +28,8 @@ class Arena:
     """The segments of a message being written, and its capability table.
 
     Args:
-        first: the initial content: a word for the frame, the root pointer, and a root struct if there is one.
+        first: the initial content: a word for the frame header, the root pointer, and a root struct if there
+            is one.
         segment_bytes: the segment size at which further objects go into a new segment, through far pointers.
             None keeps a single segment of any size, which is the fastest to build, send and read.
         message_bytes: the maximum message size.

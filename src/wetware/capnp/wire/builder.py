@@ -49,7 +49,7 @@ class MessageBuilder(Arena):
         return get_struct(kind, self, self.segment, WORD)
 
     def set_root(self, value: StructReader) -> None:
-        """Make a deep copy of `value` the root."""
+        """Set the root of the message to a deep copy of `value`."""
         self.get_root().set_struct(value)
 
     def get_root(self) -> AnyPointerBuilder:

@@ -125,7 +125,10 @@ def copy_pointer(
     p: int,
     depth: int = 64,
 ) -> None:
-    """Copy the target of the pointer at byte `p` of `s` to the null pointer at byte `at` of `t`."""
+    """Copy the target of the pointer at byte `p` of segment `s`.
+
+    Then set the null pointer at byte `at` of segment `t` to point to the copy.
+    """
     lo, hi = unpack_pointer(s, p)
     if lo == 0 and hi == 0:
         return
@@ -186,7 +189,10 @@ def copy_list(
 
 
 def move_struct(kind: type[B], found: StructReader, m: Arena, s: bytearray, p: int) -> B:
-    """Move the struct at pointer `p` to a larger block, because it is smaller than its schema requires."""
+    """Move a struct to a larger block, because the struct is smaller than its schema requires.
+
+    `p` is the byte offset of the pointer to the struct.
+    """
     want_dw, want_pw = kind._size
     dw = max(want_dw, (found._p - found._o) >> 3)
     pw = max(want_pw, (found._e - found._p) >> 3)

@@ -36,8 +36,8 @@ def frame(message: Arena | MessageReader | StructReader) -> bytearray:
     """Return a copy of a message's bytes, preceded by its segment table.
 
     Args:
-        message: a message, or a struct. A root struct frames its whole message; any other struct is framed as
-            a message of its own.
+        message: a message, or a struct. For a root struct, the whole message is framed. Any other struct is
+            framed as a separate message.
     """
     if isinstance(message, StructReader):
         struct = message

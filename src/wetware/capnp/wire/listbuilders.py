@@ -60,7 +60,7 @@ class ListBuilder(ListReader[T]):
         raise NotImplementedError
 
     def _put_new(self, index: int, value: Any) -> None:
-        """Like `_put`, but for a newly allocated list."""
+        """Set an element like `_put`, but in a newly allocated list."""
         self._put(index, value)
 
     def _slot(self, index: int) -> int:

@@ -49,8 +49,8 @@ class ListType(Generic[T]):
     """The functions that read and write lists of one element type.
 
     Class attributes:
-        name: as the schema language spells it.
-        wire: the size code that a list of this type is written with.
+        name: the type's name in the schema language.
+        wire: the element size code with which a list of this type is encoded.
         nested: whether elements are structs, lists or AnyPointers.
         data: the minimum data bytes that an element needs to be read as this type; `pointers` is the
             equivalent for pointer bytes.
@@ -113,7 +113,7 @@ class ListType(Generic[T]):
         self.write_at(struct._m, struct._s, struct._p + offset, values)
 
     def init_at(self, m: Arena, s: bytearray, p: int, count: int) -> ListBuilder[T]:
-        """Allocate a list of `count` elements at the pointer at byte `p`."""
+        """Allocate a list of `count` elements, and set the pointer at byte `p` to point to the list."""
         check_count(count)
         size, dw, pw, step = ENCODINGS[self.wire]
         t, o = allocate_and_point(m, s, p, (count * size + 63) >> 6 << 3, 1, count << 3 | self.wire)

@@ -78,7 +78,10 @@ class MessageReader:
         self._seen: set[tuple[int, int]] | None = None
 
     def root(self, kind: type[R]) -> R:
-        """Return the root struct, read as `kind`; all defaults if the root pointer is null."""
+        """Return the root struct as type `kind`.
+
+        If the root pointer is null, all fields have their default values.
+        """
         segment = self.segments[0]
         if len(segment) < WORD:
             return null_struct(kind)
@@ -123,7 +126,11 @@ _NULL_STRUCTS: dict[type[StructReader], StructReader] = {}
 
 
 def null_struct(kind: type[S], default: bytes | None = None) -> S:
-    """Return the value of a null pointer: the field's default if it has one, otherwise all defaults."""
+    """Return the struct that a null pointer stands for.
+
+    This is the field's default if the field has one, and otherwise a struct in which all fields have their
+    default values.
+    """
     if default is not None:
         return MessageReader([default]).root(kind)
     null = _NULL_STRUCTS.get(kind)
@@ -140,7 +147,7 @@ def struct_at(
     depth: int,
     default: bytes | None = None,
 ) -> S:
-    """Read the struct at the pointer at byte `p` of segment `s`.
+    """Read the struct that the pointer at byte `p` of segment `s` points to.
 
     Raises:
         DecodeError: the pointer is of another kind or is out of bounds.
@@ -198,7 +205,10 @@ class AnyPointerReader:
         return KINDS[follow(self._m, self._s, self._p)[1] & 3]
 
     def as_struct(self, kind: type[R]) -> R:
-        """Read the target as a struct of type `kind`; all defaults if the pointer is null."""
+        """Read the target as a struct of type `kind`.
+
+        If the pointer is null, all fields have their default values.
+        """
         return struct_at(kind, self._m, self._s, self._p, self._d)
 
     def as_list(self, kind: ListType[T]) -> ListReader[T]:

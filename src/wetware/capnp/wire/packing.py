@@ -38,7 +38,7 @@ CHUNK_BYTES = 64 << 10
 
 
 def pack(data: bytes | bytearray | memoryview) -> bytes:
-    """Pack whole words.
+    """Compress whole 8-byte words with Cap'n Proto's packed encoding.
 
     Raises:
         EncodeError: the data are not whole words.

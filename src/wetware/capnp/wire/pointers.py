@@ -119,7 +119,10 @@ def blob_at(m: MessageReader | Arena, s: Segment, p: int, depth: int) -> tuple[S
 
 
 def text_of(s: Segment, o: int, e: int) -> str:
-    """Decode the text in `[o, e)`, whose last byte must be NUL."""
+    """Decode the text between the byte offsets `o` (inclusive) and `e` (exclusive) of a segment.
+
+    The last byte must be NUL.
+    """
     if o == e or s[e - 1]:
         raise DecodeError("text does not end with a NUL byte")
     try:
@@ -211,13 +214,13 @@ def capability_index(
 def allocate_and_point(
     m: Arena, s: bytearray, p: int, size: int, low: int, high: int
 ) -> tuple[bytearray, int]:
-    """Allocate `size` bytes and point the pointer at byte `p` to them.
+    """Allocate `size` bytes, and set the pointer at byte `p` to point to the new bytes.
 
     Args:
         m: the message.
         s: the pointer's segment.
         p: the pointer's byte offset; its previous target is zeroed.
-        size: bytes, whole words.
+        size: the size in bytes, which must be a whole number of words.
         low: the pointer's kind, 0 or 1.
         high: the pointer's upper half.
 
@@ -270,13 +273,13 @@ def write_pointer(m: Arena, s: bytearray, p: int, t: bytearray, o: int, low: int
 
 
 def pack_far(s: bytearray, p: int, at: int, segment: int, kind: int) -> None:
-    """Write a far pointer (kind 2) or a double-far one (kind 6) to byte `at` of a segment."""
+    """Write a far pointer (kind 2) or a double-far pointer (kind 6) that points to byte `at` of a segment."""
     low = (at - WORD) | kind
     pack_pointer(s, p, low - (1 << 32) if low >> 31 else low, segment)
 
 
 def put_bytes(m: Arena, s: bytearray, p: int, data: bytes | bytearray | memoryview, extra: int) -> None:
-    """Write a byte list followed by `extra` (0 or 1) NUL bytes, and point to it."""
+    """Write a byte list followed by `extra` (0 or 1) NUL bytes, and set a pointer to the list."""
     try:
         n = len(data) if data.__class__ is bytes else memoryview(data).nbytes
     except TypeError:

@@ -48,7 +48,8 @@ class Limits:
 
     Attributes:
         traversal_words: the number of words that may be reached through pointers, counting repeated visits
-            (64 MiB). A message larger than half of this is allowed twice its own size.
+            (64 MiB). For a message that is larger than half of this limit, the limit is twice the message's
+            size.
         nesting: the maximum pointer depth; at most 200, because readers recurse.
         segments: the maximum number of segments in a message.
         message_bytes: the maximum total size of a message.

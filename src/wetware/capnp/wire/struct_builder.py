@@ -85,7 +85,7 @@ class StructBuilder(StructReader):
         put_bytes(self._m, self._s, self._p + offset, data, 1)
 
     def _new_text(self, offset: int, value: str) -> None:
-        """Like `_set_text`, but for a newly allocated struct."""
+        """Set a text field like `_set_text`, but in a newly allocated struct."""
         try:
             data = value.encode()
         except (UnicodeEncodeError, AttributeError):
@@ -124,7 +124,7 @@ class StructBuilder(StructReader):
 
 
 def new_struct(kind: type[B], m: Arena, s: bytearray, p: int) -> B:
-    """Allocate a struct and point the pointer at byte `p` of segment `s` to it."""
+    """Allocate a struct, and set the pointer at byte `p` of segment `s` to point to the struct."""
     dw, pw = kind._size
     t, o = allocate_and_point(m, s, p, (dw + pw) << 3, 0, dw | pw << 16)
     q = o + (dw << 3)

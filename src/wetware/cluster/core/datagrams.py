@@ -103,7 +103,7 @@ class ReceivedDatagram:
         sender: the peer id in the datagram; any holder of the cluster key could have forged it.
         message: the message; empty in a greeting (a handshake datagram).
         reply: whether to answer with a greeting, since the sender does not know this node's session.
-        met: whether this greeting answers a greeting of this node.
+        met: whether this datagram is the reply to a greeting that this node sent.
         session: the sender's session, for the reply.
     """
 
@@ -115,16 +115,16 @@ class ReceivedDatagram:
 
 
 class Datagrams:
-    """Encrypts a node's outgoing datagrams and decrypts incoming ones, from its start until it stops.
+    """Encrypts a node's outgoing datagrams and decrypts its incoming datagrams, for one run of the node.
 
     Args:
         me: this node.
         ring: the keys of the cluster.
-        ns: the namespace; nodes in other namespaces cannot open the datagrams.
-        session: 8 random bytes, chosen at each start.
+        ns: the namespace; nodes in other namespaces cannot decrypt the datagrams.
+        session: 8 random bytes, chosen each time the node starts.
 
     Attributes:
-        foreign: the number of datagrams that could not be opened.
+        foreign: the number of datagrams that could not be decrypted.
         replayed: the number of replayed datagrams.
     """
 

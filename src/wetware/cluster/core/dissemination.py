@@ -92,9 +92,10 @@ class Dissemination:
         Args:
             table: the routing table, from which the heartbeats are taken.
             tombstones: the tombstones, from which the obituaries are taken.
-            now: the node's own time, in which the ages of heartbeats are measured.
-            at: the machine's time, as for `is_due`.
-            gather: seconds until the next round that includes batched heartbeats, if this one does.
+            now: the current time on the node's own clock, on which the ages of heartbeats are measured.
+            at: the current time on the machine's clock, as for `is_due`.
+            gather: if this round includes the batched heartbeats, the delay in seconds until the next round
+                that includes them.
         """
         records = [record for peer in self._changes if (record := table.get(peer)) is not None]
         if at >= self.next_batch_time:

@@ -45,8 +45,9 @@ class Detector:
     """Watches a set of nodes for missed heartbeats.
 
     Args:
-        suspect_after: seconds of silence after which a node without lag is suspected.
-        dead_after: seconds of silence after which it is declared dead.
+        suspect_after: the seconds of silence after which a node is suspected, if the node does not report
+            being overloaded.
+        dead_after: the seconds of silence after which such a node is declared dead.
     """
 
     __slots__ = ("_last_heard", "_multipliers", "_suspects", "dead_after", "suspect_after")
@@ -103,7 +104,8 @@ class Detector:
             peer: the node.
             at: the time at which the heartbeat was sent.
             now: the current time.
-            lag: the lag that the node has published.
+            lag: the overload level that the node has published. The node's timeouts are multiplied by `1 +
+                lag`.
         """
         last = self._last_heard.get(peer)
         if last is None:

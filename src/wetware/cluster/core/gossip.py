@@ -109,10 +109,10 @@ class Gossip:
 
         Args:
             me: this node.
-            voice: signs heartbeats and obituaries of this node.
+            voice: signs this node's heartbeats and death notices (obituaries).
             epoch: the boot epoch, such as the wall clock in nanoseconds at the node's start.
             random: the generator for jitter and for choosing nodes.
-            now: the time, in seconds, monotonic.
+            now: the current monotonic time in seconds.
             settings: the protocol's timing and fan-out.
             contacts: seed nodes to contact until other nodes are known.
             table: the table to use; by default a new one.
@@ -146,12 +146,12 @@ class Gossip:
 
     @property
     def members(self) -> list[PeerId]:
-        """The other nodes, in the order of the ring."""
+        """The other nodes, in ring order (sorted by peer id)."""
         return self._ring.others()
 
     @property
     def epoch(self) -> int:
-        """This node's boot epoch."""
+        """This node's boot epoch, a number that increases each time the node starts."""
         return self._own.epoch
 
     @property
@@ -429,7 +429,7 @@ class Gossip:
             self._instructions.append(Superseded(self.epoch, self._own.superseded))
 
     def _announce(self, now: float) -> None:
-        """Renew this node's heartbeat, and spread it at once."""
+        """Renew this node's heartbeat, and gossip the new heartbeat immediately."""
         self._own.renew(now, self.lag)
         self._dissemination.forward_change(self._own.current(now)[0])
 

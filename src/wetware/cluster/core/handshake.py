@@ -87,9 +87,9 @@ def seal_hello(
 
     Args:
         ring: the keys.
-        ns: the namespace; nodes in other namespaces cannot open the hello.
+        ns: the namespace; nodes in other namespaces cannot decrypt the hello message.
         challenge: the random bytes that the acceptor sent.
-        mine: 24 random bytes, for the acceptor to answer.
+        mine: the connecting node's own challenge to the accepting node: 24 random bytes.
         me: the connecting node.
         nonce: 24 random bytes.
     """

@@ -79,13 +79,13 @@ class Heartbeat:
 
     Attributes:
         peer: the node.
-        epoch: the boot epoch, which grows with each start of this key.
+        epoch: the boot epoch, which increases each time a node starts with this key.
         seq: the sequence number, which grows with each heartbeat of an epoch.
         ttl: milliseconds after which the node counts as gone.
-        server: a random id that the node chooses at each start.
+        server: a random id that the node chooses each time it starts.
         host: the name of its host.
         meta: metadata, as `key=value` entries.
-        lag: how overloaded the node is; other nodes multiply their timeouts for it by 1 + lag.
+        lag: the node's overload level. Other nodes multiply their timeouts for this node by `1 + lag`.
         signed: the envelope with the signature.
     """
 

@@ -31,7 +31,7 @@ class IndirectProbes:
     """The indirect probes of one node.
 
     Args:
-        max_waiting: the maximum number of nodes that may wait for news of one subject.
+        max_waiting: the maximum number of nodes that may wait for a heartbeat from the same probed node.
     """
 
     __slots__ = ("_due", "_waiting", "max_waiting")

@@ -20,7 +20,7 @@ def coarse_load(load: float, told: float | None) -> float:
 
     Args:
         load: runnable processes per processor.
-        told: the load published last; None if there is none.
+        told: the most recently published load; None if no load has been published yet.
     """
     load = min(max(load, 0.0), MAX_LOAD)
     if told is not None and abs(load - told) < LOAD_STEP:

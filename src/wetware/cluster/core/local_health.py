@@ -42,8 +42,8 @@ class Clock:
     """A clock that counts only the time in which this node was running, and so excludes stalls.
 
     Attributes:
-        stalled: whether the latest reading came after a stall, or a jump forward.
-        lag: this clock runs 1 + lag times slower than the machine's.
+        stalled: whether the latest reading came after a stall, or after the system clock jumped forward.
+        lag: the node's overload level. This clock runs `1 + lag` times slower than the system clock.
     """
 
     __slots__ = ("_last", "_skipped_seconds", "lag", "max_step", "stalled")
@@ -75,7 +75,8 @@ class LocalHealth:
         interval: seconds between two heartbeats.
 
     Attributes:
-        lag: the node asks the others to multiply their timeouts for it by 1 + lag; 0 if it is not overloaded.
+        lag: the node's overload level, from 0 (not overloaded) to `MAX_LAG`. The node asks its peers to
+            multiply their timeouts for this node by `1 + lag`.
     """
 
     __slots__ = ("_interval", "_on_time_seconds", "_recent_delays", "_tick_interval", "_time", "lag")
@@ -91,7 +92,10 @@ class LocalHealth:
         )  # (work until then, delay)
 
     def read(self, now: float) -> float:
-        """Return the system time, adjusted so that it never moves backward, for heartbeats and their TTLs."""
+        """Return the system time, adjusted so that it never moves backward.
+
+        This time is used for heartbeats and their TTLs.
+        """
         return self._time.read(now)
 
     def record_tick(self, gap: float) -> None:

@@ -61,8 +61,9 @@ class Channel:
     Attributes:
         local: the peer at this end.
         remote: the peer at the other end, checked in the handshake.
-        local_key: SHA-256 of the public key (SubjectPublicKeyInfo) that this end proved in the handshake.
-        remote_key: the same of the other end.
+        local_key: the SHA-256 hash of the public key (SubjectPublicKeyInfo) with which this end authenticated
+            in the handshake.
+        remote_key: the corresponding hash for the other end.
     """
 
     local: PeerId
@@ -118,7 +119,8 @@ class Login:
             The account.
 
         Raises:
-            LoginError: the answer is late, or not this challenge signed by the peer at the other end.
+            LoginError: the response is late, or is not a signature of this challenge by the peer at the other
+                end.
             ClosedError: the challenge has already been answered.
         """
         if self._used:

@@ -58,7 +58,7 @@ class MemberList:
 
     # --- coming and going ---
     def apply_heartbeat(self, beat: Heartbeat, now: float, heard: float) -> UpsertOutcome:
-        """Insert a heartbeat into the table, and return its effect.
+        """Insert a heartbeat into the routing table, and return how the table changed.
 
         Raises:
             TableFullError: the node is new and the table is full.
@@ -102,7 +102,10 @@ class MemberList:
         return True
 
     def suspect(self, peer: PeerId, now: float) -> bool:
-        """Suspect a member that another node declared dead. Return False if it is already suspected."""
+        """Mark a member as suspected, because another node has declared the member dead.
+
+        Return False if the member is already suspected.
+        """
         self._doubted.add(peer)
         self.detector.watch(peer, now, self._lag(peer))
         return self.detector.suspect(peer, now)

@@ -76,7 +76,10 @@ class News:
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """A request to send `origin` a heartbeat of `peer` that is newer than `version`."""
+    """A request for a heartbeat of the node `peer` that is newer than `version`.
+
+    The heartbeat is to be sent to the node `origin`.
+    """
 
     peer: PeerId
     version: tuple[int, int]
@@ -158,7 +161,7 @@ class Left:
 
 @dataclass(frozen=True, slots=True)
 class Superseded:
-    """This node received a heartbeat with its own key but a newer boot epoch, and raised its epoch.
+    """This node received a heartbeat with its own key but a newer boot epoch, and increased its epoch.
 
     If this happens once, the system clock was ahead when the node last started. If it happens repeatedly, two
     nodes are using the same key.

@@ -32,7 +32,8 @@ class OwnHeartbeat:
         epoch: the boot epoch.
         seq: the number of heartbeats made in this epoch.
         said: the time of the last heartbeat.
-        superseded: the number of newer epochs of this key seen so far.
+        superseded: the number of times that this node has seen a heartbeat with its own key and a newer
+            epoch.
     """
 
     __slots__ = ("_members", "_settings", "_signer", "epoch", "said", "seq", "superseded")

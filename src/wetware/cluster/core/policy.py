@@ -113,10 +113,11 @@ class Grant:
     """The capabilities that an account gets.
 
     Attributes:
-        names: fields of the session, and names of extras.
+        names: the names of the granted capabilities: fields of the session, and additional capabilities
+            (extras).
         everything: whether all capabilities are granted.
         limits: the limits of the account and its processes.
-        leashes: the rules for single capabilities, by their names.
+        leashes: the rules that restrict calls to individual capabilities, keyed by capability name.
     """
 
     names: frozenset[str] = frozenset()
@@ -135,7 +136,7 @@ class Grant:
 
     @property
     def tenant(self) -> bool:
-        """Whether the grant includes `tenant`."""
+        """Whether the grant includes the name `tenant`."""
         return TENANT in self.names
 
 
@@ -150,9 +151,9 @@ class Policy:
 
     Attributes:
         rule: `allow`, `only` or `deny`.
-        default: the grant of accounts that have none of their own.
-        accounts: the accounts with an entry of their own; None for a denied one.
-        names: the accounts that have a name.
+        default: the grant for accounts that have no grant of their own.
+        accounts: the grant of each account that has its own entry; None if the account is denied.
+        names: the accounts that have a name, keyed by that name.
         revision: the number of updates so far.
     """
 

@@ -43,8 +43,8 @@ class Index:
     """A key or key prefix in one of the table's indices.
 
     Attributes:
-        kind: `id` (the peer id as text), `server` (its number as 8 bytes, big-endian), `host`, or `meta` (an
-            entry `key=value`).
+        kind: `id` (the peer id as text), `server` (the server id as 8 bytes, big-endian), `host`, or `meta`
+            (an entry `key=value`).
         value: the key; bytes for `server`, else text.
         prefix: whether to also match longer keys that start with `value`.
     """
@@ -115,8 +115,8 @@ def query(
     """Return an iterator over the records that a query selects, in order.
 
     Raises:
-        LocalError: a limit is not positive, or a `to` uses a different index than the selector. This is
-            raised by the call itself, not during iteration.
+        LocalError: a limit is not positive, or a `To` constraint uses a different index than the selector.
+            This is raised by the call itself, not during iteration.
     """
     kind = "id" if isinstance(selector, All) else selector.index.kind
     limit = None

@@ -71,7 +71,7 @@ class Record:
 
     Attributes:
         beat: the node's newest heartbeat.
-        heard: the table's time at which it was heard.
+        heard: the time at which the heartbeat was received, on the table's clock.
     """
 
     beat: Heartbeat
@@ -187,7 +187,7 @@ class Table:
         Args:
             beat: the heartbeat.
             now: the current time.
-            heard: the time at which another node heard the heartbeat; by default `now`.
+            heard: the time at which another node received the heartbeat; by default `now`.
 
         Raises:
             TableFullError: the node is new, and the table is full.

@@ -24,11 +24,12 @@ class Settings:
 
     Attributes:
         tick: the longest time between two calls of `Gossip.advance`.
-        interval: the time between two heartbeats to the observers.
-        suspect_after: the silence after which a node is suspected.
-        dead_after: the silence after which a suspect is dead; the obituary then takes some ticks to spread.
+        interval: the time between two heartbeats that a node sends to its observers.
+        suspect_after: the time without a heartbeat after which a node is suspected.
+        dead_after: the time without a heartbeat after which a suspected node is declared dead. The death
+            notice then takes a few ticks to spread.
         observers: the number of nodes that watch a node.
-        fanout: the number of nodes that a rumour is forwarded to.
+        fanout: the number of nodes to which each gossip update is forwarded.
         helpers: the number of nodes that probe a suspect indirectly.
         sync: the time between two anti-entropy rounds.
         ttl: the time to live of a heartbeat in a small cluster.

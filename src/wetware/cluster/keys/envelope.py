@@ -111,7 +111,7 @@ def parse_envelope(data: bytes, use: EnvelopePurpose) -> tuple[OpenedEnvelope, b
     Use the result only to decide whether verification is worthwhile.
 
     Raises:
-        EnvelopeError: the bytes are not an envelope for this use.
+        EnvelopeError: the bytes are not an envelope for this purpose.
     """
     data = bytes(data)
     at = 0
@@ -151,10 +151,10 @@ def verify_envelope(opened: OpenedEnvelope, signature: bytes, use: EnvelopePurpo
 
 
 def open_envelope(data: bytes, use: EnvelopePurpose) -> OpenedEnvelope:
-    """Parse an envelope for the expected use, and verify its signature.
+    """Parse an envelope for the expected purpose, and verify its signature.
 
     Raises:
-        EnvelopeError: the bytes are not an envelope for this use, or the signature is invalid.
+        EnvelopeError: the bytes are not an envelope for this purpose, or the signature is invalid.
     """
     opened, signature = parse_envelope(data, use)
     verify_envelope(opened, signature, use)

@@ -139,7 +139,8 @@ class PeerId:
         """Check that this peer signed `parts` for `domain`.
 
         Raises:
-            SignatureError: the signature is not this peer's, or not of `parts` for `domain`.
+            SignatureError: the signature was not made by this peer, or was made for other `parts` or another
+                `domain`.
         """
         self.verify_raw(signature, length_prefixed(domain.encode(), *parts))
 

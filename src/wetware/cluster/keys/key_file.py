@@ -39,7 +39,7 @@ def load_key(path: Path) -> NodeKey:
     """Read the key of a node.
 
     Raises:
-        LocalError: there is no such file, others could read it, or it does not contain an Ed25519 key.
+        LocalError: there is no such file, other users could read it, or it does not contain an Ed25519 key.
     """
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
     from cryptography.hazmat.primitives.serialization import load_pem_private_key

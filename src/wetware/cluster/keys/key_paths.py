@@ -63,7 +63,7 @@ def load_ring(path: Path) -> KeyRing:
     """Read the key ring of a cluster.
 
     Raises:
-        LocalError: the file cannot be read, others could read it, or it is damaged.
+        LocalError: the file cannot be read, other users could read it, or it is damaged.
     """
     keys = []
     for number, line in numbered_lines(decode_text(read_private(path), str(path))):

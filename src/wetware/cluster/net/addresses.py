@@ -92,7 +92,7 @@ def is_loopback(host: str) -> bool:
 def parse_address(text: str, *, default_port: int | None = None) -> Address:
     """Parse `host:port`, `[v6]:port`, or a bare host if there is a default port.
 
-    An optional `dns:` prefix marks a name with several addresses, although any name may have several.
+    A `dns:` prefix, which marks a host name with several addresses, is accepted but not required.
 
     Raises:
         LocalError: the text is not a valid address.

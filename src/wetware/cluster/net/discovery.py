@@ -58,11 +58,11 @@ class Discovery:
     """Discovers other nodes for as long as this node runs.
 
     Args:
-        membership: the membership, which meets the nodes that are found.
+        membership: the membership protocol, which contacts the nodes that are found.
         static: the addresses configured by the user.
         local: returns the entries of the run-time directory; None if it is not used.
-        groups: the multicast groups to call; empty without multicast.
-        explain: returns why an address is silent, or "" if it is not.
+        groups: the multicast groups in which to search; empty if multicast is disabled.
+        explain: returns the reason why an address does not respond, or "" if the address does respond.
     """
 
     def __init__(

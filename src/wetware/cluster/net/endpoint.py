@@ -34,16 +34,16 @@ log: Final = logging.getLogger("wetware.cluster")
 
 
 class Endpoint:
-    """One port for TCP and UDP.
+    """A node's listening endpoint, which uses the same port for TCP and UDP.
 
     Args:
-        wanted: the address to listen on; None, or the host `*`, for every address of this machine, IPv4 and
-            IPv6. Port 0 is any free one.
+        wanted: the address to listen on. None, or the host `*`, means all IPv4 and IPv6 addresses of this
+            machine. Port 0 selects a free port.
         advertise: the address to publish, if other nodes cannot reach the listen address.
 
     Attributes:
         address: the address that is listened on.
-        every_kind: whether that is every address, IPv4 and IPv6.
+        every_kind: whether the node listens on all IPv4 and IPv6 addresses.
     """
 
     def __init__(self, wanted: Address | None, advertise: Address | None = None) -> None:

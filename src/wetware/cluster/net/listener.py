@@ -53,7 +53,7 @@ log: Final = logging.getLogger("wetware.cluster")
 
 
 class Listener:
-    """The listening sockets of a node for the cluster.
+    """The sockets on which a node accepts cluster connections.
 
     Args:
         tls: the TLS contexts of this node's key.
@@ -65,7 +65,7 @@ class Listener:
         max_handshakes: the maximum number of concurrent TLS handshakes.
 
     Attributes:
-        refused: the number of unauthenticated peers that were closed.
+        refused: the number of connections that were closed without being authenticated.
     """
 
     def __init__(

@@ -88,18 +88,18 @@ class Membership:
     """Runs the gossip membership protocol for one node, over UDP.
 
     Args:
-        voice: signs the heartbeats and obituaries of the node.
+        voice: signs the node's heartbeats and death notices (obituaries).
         me: the node.
         ring: the keys of the cluster.
         ns: the namespace.
         sock: a bound UDP socket; this object owns it, and closes it.
-        more: further sockets on the same port, each for another kind of address.
+        more: additional sockets on the same port, one for each further address family.
         settings: the protocol's timing and fan-out.
-        clock: monotonic seconds.
+        clock: returns the monotonic time in seconds.
 
     Attributes:
         core: the membership core.
-        families: the kinds of addresses that there are sockets for: IPv4, IPv6, or both.
+        families: the address families that have a socket: IPv4, IPv6, or both.
         ignored: the number of datagrams that were dropped unread, by rate limiting.
     """
 

@@ -37,7 +37,7 @@ class Group:
         sock: the socket.
 
     Raises:
-        OSError: the system has no such sockets.
+        OSError: the system does not support such sockets.
     """
 
     def __init__(self, address: Address = MULTICAST) -> None:

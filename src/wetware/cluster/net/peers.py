@@ -62,7 +62,8 @@ class Peers:
     """The connections of one node to the others.
 
     Args:
-        vat: makes the connections, and offers this node's terminal on them.
+        vat: the RPC endpoint that creates the connections, and offers this node's login capability (its
+            terminal) on them.
         key: the key of this node, which is also the account that it logs in with.
         tls: the TLS contexts of this key.
         instance: the random id of this run of the node.
@@ -72,7 +73,7 @@ class Peers:
 
     Attributes:
         ring: the keys of the cluster.
-        connected: called with each new connection to a node, and its name.
+        connected: called with each new connection to a node, and the connection's name.
         admitted: called with each new connection, and whether its peer is a node rather than a client.
     """
 

@@ -39,7 +39,7 @@ class TlsConnection:
 async def start_tls(
     raw: asyncio.Transport, tls: Tls, peer: PeerIdentity, name: bytes, *, server: bool
 ) -> TlsConnection:
-    """Begin TLS with `peer`; `name` becomes the connection's name.
+    """Start TLS with `peer`. `name` becomes the id of the connection.
 
     Raises:
         BrokenError: the peer has disconnected, or is not the expected one.

@@ -79,10 +79,10 @@ class Tls:
         self._pem = node_pem(key)
 
     def context(self, expected: PeerId, *, server: bool) -> ssl.SSLContext:
-        """A context for one connection.
+        """Return a TLS context for one connection.
 
         Args:
-            expected: the peer that is to be at the other end.
+            expected: the peer that must be at the other end.
             server: whether this end has accepted the connection.
         """
         context = _Context(ssl.PROTOCOL_TLS_SERVER if server else ssl.PROTOCOL_TLS_CLIENT)

@@ -72,7 +72,7 @@ class TlsTransport:
         """Do the TLS handshake.
 
         Raises:
-            OSError: the other end is another peer, speaks no TLS, or is gone.
+            OSError: the other end is not the expected peer, does not support TLS, or has disconnected.
         """
         raw = self._raw
         raw.pause_reading()  # until the protocol is this one

@@ -38,7 +38,7 @@ class UdpSocket:
     """A bound UDP socket.
 
     Args:
-        sock: the socket; it is owned, and closed with this object.
+        sock: the socket. This object owns the socket, and closes it.
         receive: called with each datagram and its source; returns whether it has handled the datagram.
 
     Attributes:

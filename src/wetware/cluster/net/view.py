@@ -48,11 +48,11 @@ class ViewServer(View_Server):
     __slots__ = ("_get_snapshot", "_reversed")
 
     def __init__(self, take: Callable[[], Snapshot], *, reverse: bool = False) -> None:
-        """Serve a table.
+        """Create a server for a routing table.
 
         Args:
-            take: gives the state that a call is to see, such as `Table.snapshot`.
-            reverse: whether in descending order.
+            take: returns the state of the table that a call should see. An example is `Table.snapshot`.
+            reverse: whether to list the records in descending order.
         """
         self._get_snapshot = take
         self._reversed = reverse

@@ -42,7 +42,7 @@ __all__ = [
 
 
 class ConfChangeProblem(enum.Enum):
-    """Why a membership change is invalid."""
+    """The reason why a membership change is invalid."""
 
     NO_VOTER = "it would leave no voter"
     MANY_VOTERS = "it changes more than one voter in a single step; use a joint transition"

@@ -24,7 +24,7 @@ NO_LIMIT = 2**63
 
 
 class ReadMode(enum.Enum):
-    """How a leader confirms its leadership before it serves a read (thesis 6.4)."""
+    """The method by which a leader confirms its leadership before serving a read (Raft thesis 6.4)."""
 
     SAFE = "safe"
     """One round of heartbeats per batch of reads. Correct regardless of clock drift."""
@@ -60,16 +60,16 @@ class Config:
         pre_vote: poll the voters before incrementing the term, so that a rejoining node does not disrupt the
             group (thesis 9.6).
         check_quorum: a leader steps down if it hears from no quorum for an election timeout, and followers do
-            not vote while they hear a leader (thesis 6.2, 4.2.3).
+            not vote while they receive messages from a leader (thesis 6.2, 4.2.3).
         read_mode: see `ReadMode`.
         lease_tick: the lease duration, counted from when the acknowledged heartbeat was sent (thesis 6.4.1);
             zero for half of `election_tick`. At most `election_tick - 2`.
-        announce_commits: the leader sends a new commit index immediately. Otherwise followers learn it from
-            the next append or heartbeat, or when `RawNode.announce_commit` is called.
-        forward_proposals: a follower forwards proposals to the leader instead of refusing them.
-        validate_conf_changes: the leader refuses invalid membership changes. Disable this only if the
-            application rejects them identically on every node.
-        step_down_on_removal: a leader that applies its own removal or demotion becomes a follower.
+        announce_commits: if true, the leader sends a new commit index immediately. Otherwise followers learn
+            the index from the next append or heartbeat, or when `RawNode.announce_commit` is called.
+        forward_proposals: if true, a follower forwards proposals to the leader instead of refusing them.
+        validate_conf_changes: if true, the leader refuses invalid membership changes. Disable this only if
+            the application rejects them identically on every node.
+        step_down_on_removal: if true, a leader that applies its own removal or demotion becomes a follower.
     """
 
     id: int

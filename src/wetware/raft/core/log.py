@@ -96,7 +96,10 @@ class Log:
         return self.term(self.last_index)
 
     def matches(self, index: int, term: int) -> bool:
-        """Return whether the entry at `index` has this term, so both logs agree up to it (thesis 3.5)."""
+        """Return whether the entry at `index` has this term.
+
+        If so, the two logs agree up to that entry (Raft thesis 3.5).
+        """
         try:
             return self.term(index) == term
         except (CompactedError, UnavailableError):
@@ -148,8 +151,8 @@ class Log:
         """Find the last entry at or before `index` whose term is at most `term`. Return its index and term.
 
         After a rejected append, all later entries are known to differ, so one round trip can skip whole terms
-        (thesis 3.5, end). The returned term is 0 (unknown) if the entry was compacted. This is a binary
-        search, since terms never decrease along a log.
+        (see the end of section 3.5 of the Raft thesis). The returned term is 0 (unknown) if the entry was
+        compacted. This is a binary search, since terms never decrease along a log.
         """
         if index > self.last_index:
             return index, 0
@@ -219,7 +222,7 @@ class Log:
         """Advance the commit index to `index`. The commit index never decreases.
 
         Raises:
-            ProtocolError: the log ends before `index`, so it has lost entries that it acknowledged.
+            ProtocolError: the log ends before `index`, so this node has lost entries that it acknowledged.
         """
         if index <= self.committed:
             return

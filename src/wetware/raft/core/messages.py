@@ -75,7 +75,10 @@ def is_local_target(node_id: int) -> bool:
 
 
 class Role(enum.IntEnum):
-    """The role of a node in its present term (thesis 3.3; the pre-candidate is 9.6)."""
+    """The role of a node in its current term.
+
+    See the Raft thesis, section 3.3, and section 9.6 for the pre-candidate role.
+    """
 
     FOLLOWER = 0
     CANDIDATE = 1
@@ -188,7 +191,7 @@ EMPTY_HARD_STATE = HardState()
 
 
 class MessageType(enum.IntEnum):
-    """The kind of a message; the numbers are etcd's."""
+    """The type of a message. The numeric values are the same as in etcd."""
 
     HUP = 0
     BEAT = 1
@@ -267,12 +270,12 @@ class Message:
         index: in an append, the index of the entry before `entries`. In an append response, the last index
             that matches, or the rejected index. In a vote request, the candidate's last index.
         entries: the entries to append, propose or apply. A read has one entry, which holds its context.
-        commit: the sender's commit index, as far as the receiver may use it.
+        commit: the sender's commit index, limited to the value that the receiver may use.
         vote: the vote to store (storage messages only).
         snapshot: the snapshot to install.
         reject: whether this response rejects the request.
-        reject_hint: where the rejecting node's log may match.
-        context: a tag that the answer carries back.
+        reject_hint: the index at which the rejecting node's log may match the sender's log.
+        context: a tag that the response echoes.
         responses: the messages to deliver once the storage thread has done its work.
     """
 
@@ -374,8 +377,8 @@ class ConfChange(NamedTuple):
         """Encode the change as the data of a log entry.
 
         A change that only leaves a joint membership is encoded as empty bytes. Any other change is encoded as
-        the transition (1 byte), the number of changes (2), the type (1) and node id (8) of each change, and
-        the context. Numbers are big-endian.
+        the transition (1 byte), the number of changes (2 bytes), the type (1 byte) and node id (8 bytes) of
+        each change, and the context. Numbers are big-endian.
 
         Raises:
             ConfChangeError: there are more than 65,535 changes, or a node id does not fit in 64 bits.

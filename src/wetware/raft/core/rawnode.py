@@ -86,7 +86,7 @@ class Status:
         last_index: the last index of the log.
         conf_state: the membership at the applied index.
         transferee: the node to which leadership is being handed over; zero for none.
-        progress: the progress of each member; empty unless this node leads.
+        progress: the replication progress of each member; empty unless this node is the leader.
     """
 
     id: int
@@ -184,7 +184,7 @@ class RawNode:
 
     @property
     def conf_state(self) -> ConfState:
-        """The membership, as last applied."""
+        """The most recently applied membership."""
         return self._raft.tracker.conf_state()
 
     def status(self) -> Status:
@@ -266,7 +266,8 @@ class RawNode:
 
         Args:
             change: the change.
-            v1: write it as an entry of type `CONF_CHANGE`, which holds only a single change.
+            v1: whether to write the change as an entry of type `CONF_CHANGE`, which holds only a single
+                change.
 
         Raises:
             ConfChangeError: no voter would be left. Only a leader raises this; a forwarded change becomes an
@@ -385,7 +386,10 @@ class RawNode:
         )
 
     def _hard_state_changed(self) -> bool:
-        """Return whether the hard state needs storing. This runs at every step, so it avoids allocation."""
+        """Return whether the hard state has changed and must be stored.
+
+        This check runs at every step, so it avoids allocating objects.
+        """
         raft, stored = self._raft, self._hard_state
         return raft.log.committed != stored.commit or raft.term != stored.term or raft.vote != stored.vote
 

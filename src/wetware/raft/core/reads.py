@@ -43,7 +43,7 @@ class PendingRead(NamedTuple):
         round: the round that will confirm the read.
         index: the commit index to read at.
         requester: the node that requested the read.
-        context: the name of the request.
+        context: the bytes that identify the request.
     """
 
     round: int
@@ -53,7 +53,7 @@ class PendingRead(NamedTuple):
 
 
 class Reads:
-    """The reads of one leader in one term.
+    """The pending linearizable reads of one leader in one term.
 
     Args:
         self_id: the id of the leader.
@@ -99,7 +99,7 @@ class Reads:
         """Hold back a read request until the leader has committed an entry in its current term.
 
         Raises:
-            OverloadedError: too many reads wait.
+            OverloadedError: too many reads are pending.
         """
         self._check_capacity()
         self._postponed.append((requester, context))
@@ -113,7 +113,7 @@ class Reads:
         """Queue a read for confirmation. Return whether a new round of heartbeats must be sent.
 
         Raises:
-            OverloadedError: too many reads wait.
+            OverloadedError: too many reads are pending.
         """
         self._check_capacity()
         new = not self._open

@@ -45,7 +45,7 @@ class Ready(NamedTuple):
         soft_state: leader and role, if they changed.
         hard_state: term, vote and commit index, if they changed.
         read_states: reads that were confirmed.
-        entries: entries to append to the log (they may replace some that are there).
+        entries: the entries to append to the log, which may replace existing entries.
         snapshot: a snapshot to install in place of the log and the state machine.
         committed: entries to apply.
         messages: messages to send once the state and entries that they depend on are stored.

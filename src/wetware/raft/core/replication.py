@@ -214,7 +214,7 @@ def announce_commit(raft: RaftState, index: int, node_ids: Collection[int] | Non
 
 
 def _handle_rejection(raft: RaftState, message: Message, progress: Progress) -> None:
-    """Handle a rejected append by moving the follower's `next` index back (thesis 3.5, end).
+    """Handle a rejected append by moving the follower's `next` index back (Raft thesis 3.5).
 
     The follower reports that its term at `reject_hint` is `log_term`, and that its later entries conflict.
     The logs can therefore only match at an index where the leader's term is at most `log_term`.

@@ -52,7 +52,7 @@ class RaftState:
             term.
         transferee: the target of a leadership transfer; zero for none.
         paused_followers: followers that temporarily get no new entries.
-        pending_conf_index: no membership change after this index is in the log.
+        pending_conf_index: the log contains no membership change after this index.
         uncommitted_size: the bytes of data that this leader has accepted but not yet applied.
     """
 
@@ -189,7 +189,7 @@ class RaftState:
         return check(self.tracker.membership, change, pending=pending_index > self.log.applied)
 
     def restore(self, snapshot: Snapshot) -> None:
-        """Replace a follower's log with the leader's snapshot, if that is ahead of the log.
+        """Replace a follower's log with the leader's snapshot, if the snapshot is ahead of the log.
 
         Raises:
             ProtocolError: the membership in the snapshot contradicts itself.

@@ -34,7 +34,7 @@ class Unstable:
     """The log entries, and possibly a snapshot, that are not in stable storage yet.
 
     Args:
-        offset: the index after the last one in storage.
+        offset: the index that follows the last entry in stable storage.
     """
 
     __slots__ = ("entries", "in_progress", "offset", "snapshot", "snapshot_in_progress")

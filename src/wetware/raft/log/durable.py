@@ -61,11 +61,11 @@ class LogConfig:
     """The size limits of a log, in bytes.
 
     Attributes:
-        segment_size: a new segment file is started when the next batch would exceed this. Compaction frees
-            whole segments.
-        total_size: the limit on the segments and the snapshot together; 0 for none. Entries that would exceed
-            it are refused.
-        cache_size: how much of the newest entries is cached in memory.
+        segment_size: the size limit of a segment file. A new file is started when the next batch would exceed
+            the limit. Compaction frees whole segments.
+        total_size: the limit on the combined size of the segments and the snapshot; 0 for no limit. Entries
+            that would exceed the limit are refused.
+        cache_size: the maximum total size of the recent entries that are cached in memory.
     """
 
     segment_size: int = 16 << 20
@@ -84,7 +84,8 @@ class WriteBatch:
     """The data that one `save` writes.
 
     `prepare` builds the batch, `flush` writes it to disk, and `adopt` makes it visible to the core. The
-    fields are internal to the log. After the flush, `places` and `ref` hold the locations on disk.
+    fields are internal to the log. After the flush, `places` holds the disk locations of the records, and
+    `ref` refers to the snapshot file.
     """
 
     hard_state: HardState
@@ -98,7 +99,7 @@ class WriteBatch:
 
 
 class DurableLog:
-    """A Raft member's log in a directory, which implements the core's `Storage`. Create it with `open`.
+    """A Raft member's log, stored in a directory. This class implements the core's `Storage` interface.
 
     It is not safe for concurrent use, except that `flush` may run in a thread while the core reads.
 
@@ -237,7 +238,10 @@ class DurableLog:
 
     @property
     def stored_commit(self) -> int:
-        """The commit index that a restart will find; `initial_state` may be ahead of it."""
+        """The commit index that would be recovered after a restart.
+
+        `initial_state` may return a higher commit index.
+        """
         return self._stored_hard_state.commit
 
     @property
@@ -259,14 +263,14 @@ class DurableLog:
 
         Args:
             hard_state: the new hard state; None if it has not changed.
-            entries: consecutive entries. They replace any at their indexes and above.
+            entries: consecutive entries. They replace any stored entries at the same or higher indexes.
             snapshot: replaces the whole log.
 
         Raises:
             LocalError: the entries would leave a gap. Nothing was written.
             SnapshotOutOfDateError: the current snapshot is at least as recent. Nothing was written.
             LogFullError: the configured size is reached. Nothing was written; compact and retry.
-            DiskError: nothing of this step is acknowledged, and the log accepts no more appends.
+            DiskError: no part of this write is acknowledged, and the log accepts no more appends.
             LogLockedError: another writer has taken over.
         """
         step = self.prepare(hard_state, entries, snapshot)
@@ -279,7 +283,7 @@ class DurableLog:
         entries: Sequence[Entry] = (),
         snapshot: Snapshot | None = None,
     ) -> WriteBatch:
-        """Validate a step without changing anything. This is the first of the three phases of `save`.
+        """Validate a write without changing anything. This is the first of the three phases of `save`.
 
         The phases let a program that must not block run the second one in a thread::
 

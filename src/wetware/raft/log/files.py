@@ -63,7 +63,7 @@ class File(Protocol):
 
 
 class Lock(Protocol):
-    """The right to write to a directory."""
+    """An exclusive lock for writing to a directory."""
 
     def check(self) -> None:
         """Raise `LogLockedError` if another writer has taken over."""
@@ -73,7 +73,7 @@ class Lock(Protocol):
 
 
 class FileSystem(Protocol):
-    """One flat directory."""
+    """The file operations on a single directory that has no subdirectories."""
 
     def names(self) -> list[str]:
         """Return the sorted names in the directory."""

@@ -18,10 +18,10 @@ _OFFSET_BITS = 32
 
 
 class EntryIndex:
-    """The index of the log's current entries.
+    """An in-memory lookup table with the term, size and disk location of each log entry.
 
     Attributes:
-        before: the index just before the first entry.
+        before: the log index that precedes the first entry.
         before_term: the term at that index.
     """
 
@@ -103,7 +103,10 @@ class EntryIndex:
         del self._changes[bisect_left(self._changes, index) :]
 
     def drop_through(self, index: int) -> None:
-        """Forget the entries up to and including `index`, which must exist. Its term is retained."""
+        """Forget the entries up to and including `index`, which must exist.
+
+        The term of the entry at `index` is retained.
+        """
         self.before_term = self.term(index)
         for gone in range(max(self.first, self.last + 1 - len(self._cache)), index + 1):
             self._uncache(gone)

@@ -101,7 +101,10 @@ class StoredRecord(NamedTuple):
 def encode_batch(
     records: Sequence[Record], *, salt: int, offset: int, prev: int, batch: int
 ) -> tuple[bytearray, list[int], int]:
-    """Encode a batch for `offset`. Return its bytes, each record's offset, and the last checksum."""
+    """Encode a batch that will be written at `offset`.
+
+    Return the encoded bytes, the offset of each record, and the last checksum.
+    """
     out = bytearray()
     offsets = []
     final = len(records) - 1

@@ -52,7 +52,7 @@ class RecoveredLog:
 
     Attributes:
         segments: the segment files.
-        index: the index of the current entries.
+        index: the lookup table of the current entries.
         hard_state: the last hard state that was written.
         snapshot: the reference to the current, validated snapshot; None if there is none.
         loaded: that snapshot's content.
@@ -187,7 +187,7 @@ class _Replayer:
         index.append(record.index, record.term, record.type, len(record.payload), place)
 
     def finish(self, sequence: int) -> EntryIndex:
-        """Validate and return the index of the entries, after all records have been applied.
+        """Validate and return the `EntryIndex`, after all records have been applied.
 
         Raises:
             CorruptLogError: there is a gap, or the log contradicts its snapshot or its commit index.

@@ -83,8 +83,8 @@ class Tail:
 
     Attributes:
         log_id: the id that all files of this log share.
-        mark_file: the file to which marks are written.
-        file: the newest segment; None while there is none to write to.
+        mark_file: the file to which durability marks are written.
+        file: the newest segment file; None if there is no segment to write to.
         salts: the salt of each segment, by ascending number.
         ends: the length of each segment's content, in bytes.
         prev: the checksum of the last record.
@@ -110,7 +110,7 @@ class Tail:
 
 
 class Segments:
-    """The segment files of one log. Only one caller at a time may append or drop.
+    """The segment files of one log. Only one caller at a time may append records or drop segments.
 
     Args:
         fs: the directory.
@@ -156,7 +156,7 @@ class Segments:
         return self._tail.newest
 
     def read(self, place: RecordLocation, payload: int) -> StoredRecord:
-        """Read the record at `place`, whose payload has `payload` bytes.
+        """Read the record at the location `place`. `payload` is the size of the record's payload in bytes.
 
         Raises:
             CorruptLogError: the record fails its checksum.
@@ -310,7 +310,7 @@ class Segments:
         """Remove the segments whose numbers are below `sequence`. Their content must no longer be needed.
 
         Raises:
-            DiskError: a segment could not be removed; it only takes up space.
+            DiskError: a segment could not be removed; the only consequence is wasted disk space.
         """
         old = [number for number in self._tail.salts if number < sequence]
         if old and self._reader is not None and self._reader[0] < sequence:

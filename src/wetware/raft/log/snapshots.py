@@ -213,7 +213,7 @@ def remove_other_snapshots(fs: FileSystem, names: Sequence[str], keep: SnapshotR
     """Remove all snapshot files except `keep`.
 
     Raises:
-        DiskError: a file could not be removed; it only takes up space.
+        DiskError: a file could not be removed; the only consequence is wasted disk space.
     """
     for name in names:
         if name.endswith(SNAPSHOT_SUFFIX) and (keep is None or name != keep.name):

@@ -28,10 +28,10 @@ class Applier:
         member: the member.
         spawn: starts a task of the member.
         wake: called when entries were applied.
-        ended: returns whether the member has ended.
+        ended: returns whether the member has stopped running.
 
     Attributes:
-        busy: whether an asynchronous run is in progress.
+        busy: whether a task is currently applying entries.
     """
 
     def __init__(

@@ -57,7 +57,7 @@ class RaftNode(Node):
 
     Attributes:
         capability: the capability for operators, and for peers that are trusted not to impersonate others.
-        client: the capability for programs.
+        client: the capability for client programs.
     """
 
     def __init__(
@@ -132,7 +132,8 @@ class RaftNode(Node):
         as the batch itself. Piggybacking this member's messages on the response saves a call.
 
         Args:
-            sender: the member that sent the batch, if it accepts messages in the response; else 0.
+            sender: the id of the member that sent the batch, if that member accepts messages in the response;
+                otherwise 0.
             call: the call that carried the batch. Its handler returns `LATER`.
         """
         batches = self._batches.get(sender)

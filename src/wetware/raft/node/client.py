@@ -43,7 +43,8 @@ class RaftClient:
     """A client of a Raft group. Close it when done, so that the group can drop its session.
 
     Args:
-        members: one connect function per member, called again after that member is lost.
+        members: one connect function per member. A function is called again after the connection to its
+            member is lost.
         timeout: the default timeout of a request, in seconds.
         attempt: how long to wait for one member before trying the next, in seconds.
     """

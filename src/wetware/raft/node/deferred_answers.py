@@ -76,8 +76,8 @@ class DeferredAnswer:
 class AnswerBatch:
     """A group of RPC calls that are answered together.
 
-    The first call gets the content, and the other calls get empty results. The handlers of the calls return
-    `LATER`.
+    The first call receives the actual results, and the other calls get empty results. The handlers of the
+    calls return `LATER`.
     """
 
     __slots__ = ("_calls",)
@@ -94,7 +94,7 @@ class AnswerBatch:
 
     @property
     def has_waiters(self) -> bool:
-        """Whether the first call is still open, as far as this side knows."""
+        """Whether the first call is still unanswered and, as far as this side knows, not cancelled."""
         return not self._calls[0].done
 
     def answer(self, content: Content | None = None) -> None:

@@ -43,8 +43,8 @@ class Link:
 
     Args:
         peer: the peer's id.
-        connect: finds the peer.
-        mail: the queues with its messages.
+        connect: opens a transport to the peer, given the peer's id.
+        mail: the member's outgoing message queues.
         options: the member's settings.
         disconnected: called when the peer is lost and cannot be found again.
         reply: returns a function that piggybacks a batch on the response to one of the peer's calls, or None

@@ -36,12 +36,12 @@ class Links:
 
     Args:
         member: the member whose messages are sent.
-        connect: finds a member's port by id.
+        connect: opens a transport (`PeerPort`) to a member, given the member's id.
         options: the member's settings.
         reply: returns a function that piggybacks a batch on a response; see `Link`.
         spawn: starts a task of the member.
         disconnected: called with a peer that is lost and cannot be found again.
-        snapshot_sent: called with a peer, and whether a snapshot reached it.
+        snapshot_sent: called with a peer's id, and whether a snapshot reached that peer.
     """
 
     def __init__(

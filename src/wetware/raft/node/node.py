@@ -57,7 +57,7 @@ class Node(ReceivingRuntime):
         Args:
             key: the item's key.
             value: the item's value.
-            timeout: the timeout in seconds; by default that of the options.
+            timeout: the timeout in seconds; by default `Options.timeout`.
 
         Returns:
             The state machine's result, once the item is committed and applied here.
@@ -151,7 +151,7 @@ class Node(ReceivingRuntime):
     # --- membership
 
     async def add(self, node_id: int, *, voter: bool = True, timeout: float | None = None) -> None:
-        """Add a node that was started with an empty log. Any number can be added concurrently.
+        """Add a node that was started with an empty log. Several nodes can be added concurrently.
 
         Raises:
             MembershipTimeoutError: the change did not take effect in time. A new member is removed again.
@@ -219,7 +219,8 @@ class Node(ReceivingRuntime):
         """Transfer leadership to a voter.
 
         Args:
-            to: the voter. With 0, a leader picks the one with the longest log, and a follower picks itself.
+            to: the id of the new leader. If 0, a leader picks the voter with the longest log, and a follower
+                picks itself.
             timeout: the timeout in seconds.
 
         Returns:

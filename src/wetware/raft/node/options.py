@@ -27,8 +27,8 @@ class Options:
         election_tick: the ticks without a message from a leader before a follower may campaign; see
             `core.Config`.
         heartbeat_tick: the ticks between a leader's heartbeats.
-        read_mode: how a leader confirms its leadership for reads; see `core.ReadMode`. With `LEASE`, all
-            ticks of a stall are counted.
+        read_mode: how a leader confirms its leadership for reads; see `core.ReadMode`. With `LEASE`, every
+            tick that was missed while the process was stalled is counted.
         timeout: the default timeout of a request, in seconds.
         max_waiting: the maximum number of pending commands, and of pending reads.
         max_waiting_bytes: the maximum total size of pending commands.
@@ -39,8 +39,8 @@ class Options:
         outbox_messages: the maximum number of queued messages per peer.
         outbox_bytes: the maximum number of queued bytes per peer.
         window: the maximum number of in-flight calls per peer.
-        send_timeout: the seconds that a peer has to answer a call, or to be found, before it is looked up
-            again.
+        send_timeout: the timeout in seconds for a peer to answer a call, or to be found. After a timeout, the
+            peer is looked up again.
         chunk_size: the bytes of a snapshot that are sent in one call.
         max_snapshot_size: the maximum size of a snapshot accepted from a leader.
         snapshot_bytes: a snapshot is taken, and the log compacted, when the log has grown by this much, or by
@@ -48,7 +48,7 @@ class Options:
         keep_entries: the entries that compaction retains for followers that are slightly behind.
         catch_up_gap: how many entries a new member may be behind when it becomes a voter.
         remove_dead_after: the seconds of silence after which a leader removes a member; 0 for never.
-        min_voters: the removal of dead members leaves at least this many voters.
+        min_voters: the minimum number of voters that must remain when dead members are removed.
         inflight_bytes: the maximum bytes of in-flight appends per follower.
         thrifty: whether a leader sends each entry immediately only to as many voters as a majority needs, and
             to the others in batches, a few hundredths of a second later (`core.thrifty`). `spares` is the

@@ -61,7 +61,7 @@ class _InFlightBatch:
 
 
 class CapabilityPort:
-    """A `PeerPort` over a peer's capability.
+    """A `PeerPort` that sends messages by calling a peer's capability.
 
     Args:
         raft: the peer's capability.

@@ -74,11 +74,11 @@ class PeerPort(Protocol):
         ...
 
     async def gone(self) -> None:
-        """Wait until the peer cannot be reached by this port any more."""
+        """Wait until the peer can no longer be reached through this transport."""
         ...
 
     def close(self) -> None:
-        """Release the port."""
+        """Close this transport to the peer."""
         ...
 
 

@@ -46,7 +46,7 @@ class ReceivingRuntime(MemberRuntime):
             sender: the member that sent it, if it is authenticated.
 
         Returns:
-            The sender's id according to the batch, or 0 if it names none.
+            The sender's id according to the batch, or 0 if the batch does not identify a sender.
 
         Raises:
             ProtocolError: the batch is malformed, or violates the protocol.

@@ -59,7 +59,7 @@ class MemberRuntime:
 
     Args:
         node_id: the member's id: positive, below 2**64 - 2, and never used by another member of the group.
-        connect: finds a member's port by id.
+        connect: opens a transport (`PeerPort`) to a member, given the member's id.
         machine: the state machine in its initial state; by default an `ItemMap`.
         store: the log: a `DurableLog`, or by default a `MemoryLog`. The node closes it.
         founders: the voters of a new group, identical on each of them; empty for a member that will be added

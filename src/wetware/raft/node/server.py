@@ -181,7 +181,7 @@ class PeerServer(ClientServer):
 
     Args:
         node: the member.
-        peer: the only member that holds this capability; None for a trusted holder.
+        peer: the id of the only member that holds this capability; None if the holder is trusted.
     """
 
     def __init__(self, node: RaftNode, peer: int | None = None) -> None:

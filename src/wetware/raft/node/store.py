@@ -38,7 +38,7 @@ class SnapshotWriter(Protocol):
         ...
 
     def abandon(self) -> None:
-        """Remove what was written."""
+        """Remove the partially written snapshot."""
         ...
 
 

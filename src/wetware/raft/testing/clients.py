@@ -34,9 +34,10 @@ class Request:
         attempt: the attempt's number. Responses to earlier attempts are ignored.
         key: the key to read or write.
         given: the operation, as a `Register` input.
-        patience: the time until the member's deadline.
-        session: (session id, sequence number, acknowledged up to); None for a plain put or when opening.
-        opens: whether it opens a session.
+        patience: the timeout that the member is given for the request.
+        session: the session id, the sequence number, and the sequence number up to which results are
+            acknowledged. None for a put without a session, or for a request that opens a session.
+        opens: whether the request opens a session.
     """
 
     client: Client
@@ -73,7 +74,7 @@ class Client:
         number: the client's id.
 
     Attributes:
-        history: its operations, whether or not they returned.
+        history: the client's operations, including those that never returned.
     """
 
     def __init__(self, world: Simulation, number: int) -> None:

@@ -112,12 +112,13 @@ class SimulatedDisk:
         capacity: the total bytes that fit; None for no limit.
 
     Attributes:
-        capacity: as given. It may be changed at any time.
+        capacity: the `capacity` argument. It may be changed at any time.
         watch: called with the operation and the file name before each modification. It may raise
             `CrashedError`.
         operations: the number of modifications so far.
-        rng: as given.
-        life: how many times the process that uses the disk has ended, which invalidates its handles.
+        rng: the `rng` argument.
+        life: the number of times that the process using the disk has ended. Each time, the process's open
+            handles become invalid.
         locked: whether there is a writer.
     """
 
@@ -212,7 +213,7 @@ class SimulatedDisk:
 
     @property
     def used(self) -> int:
-        """Bytes in all files."""
+        """The total size of all files in bytes."""
         return sum(len(inode.current) for inode in self._names.values())
 
     # FileSystem
@@ -276,7 +277,7 @@ class SimulatedDisk:
     # used by files
 
     def begin(self, operation: str, name: str) -> None:
-        """Count a modification, and run the watcher and any injected fault."""
+        """Count a modification, call the `watch` callback, and raise any injected error that is due."""
         self.operations += 1
         if self.watch is not None:
             self.watch(operation, name)
@@ -372,7 +373,7 @@ class _SimulatedFile:
 
 
 class _SimulatedLock:
-    """The right to write to a `SimulatedDisk`."""
+    """An exclusive lock for writing to a `SimulatedDisk`."""
 
     def __init__(self, disk: SimulatedDisk, life: int) -> None:
         self._disk = disk

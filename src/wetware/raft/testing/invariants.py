@@ -24,11 +24,11 @@ __all__ = ["Invariants", "StoredLog", "ViolationError"]
 
 
 class ViolationError(Exception):
-    """A property that makes Raft safe does not hold."""
+    """One of Raft's safety properties was violated."""
 
 
 class StoredLog(Protocol):
-    """The part of a node's durable log that the checks read."""
+    """The part of a node's durable log that the safety checks read."""
 
     def first_index(self) -> int:
         """As `Storage.first_index`."""
@@ -102,7 +102,7 @@ class Invariants:
             before = entry.term
 
     def check_committed(self, entries: Iterable[Entry], term: int) -> None:
-        """Check the committed entries that a node hands out in a term."""
+        """Check the committed entries that a node passes to its state machine in a given term."""
         for entry in entries:
             known = self._committed.get(entry.index)
             if known is None:

@@ -60,7 +60,7 @@ class Model(Protocol):
     """The sequential specification that a history is checked against. States are hashable and immutable.
 
     A model may have a method `reads(operation)`, which returns whether an operation with this output leaves
-    every state unchanged. That makes long histories cheap (rule 4).
+    every state unchanged. This method makes long histories faster to check (rule 4 in the module docstring).
     """
 
     def initial(self) -> Hashable:
@@ -115,8 +115,8 @@ class Violation:
 
     Attributes:
         key: the affected key.
-        explained: the longest valid order that was found.
-        unexplained: the operation that had to come next, but could not.
+        explained: the longest valid ordering of operations that was found.
+        unexplained: the operation that had to come next in that ordering, but could not be linearized.
     """
 
     key: Hashable

@@ -27,7 +27,7 @@ def decode_value(data: bytes) -> str | bool | None:
 
 
 class DeferredResult(Generic[T]):
-    """The result of an asynchronous method. The work is done when it is awaited."""
+    """The result of an asynchronous method. The method's work is done only when this object is awaited."""
 
     def __init__(self, work: Callable[[], T]) -> None:
         self.work = work

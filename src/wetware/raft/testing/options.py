@@ -26,7 +26,7 @@ class Options:
         voters: the number of founding members.
         clients: the number of clients, each with one request at a time.
         keys: the number of keys that they share.
-        think: the maximum pause of a client between requests.
+        think: the maximum time that a client waits between requests.
         loss: the fraction of messages lost while the network is at its worst.
         duplication: the fraction of messages that arrive twice.
         delay: the minimum and maximum message latency.

@@ -57,12 +57,12 @@ class Server:
     Args:
         world: the simulation.
         node_id: its id.
-        founding: a founding member's initial snapshot; None for one that joins.
+        founding: the initial snapshot of a founding member; None for a member that joins later.
 
     Attributes:
         up: whether its process is running.
-        lost: whether its log was found damaged, so that it never restarts.
-        retired: whether it is to be shut down for good.
+        lost: whether the server's log was found to be damaged, in which case the server never restarts.
+        retired: whether the server is to be shut down permanently.
         paused: whether its process is temporarily stopped.
         log: the log, which still shows the disk's content after a crash.
         member: the member; None while the process is down.
@@ -99,7 +99,7 @@ class Server:
 
     @property
     def conf_state(self) -> ConfState:
-        """The membership as it was last applied."""
+        """The most recently applied membership."""
         return ConfState() if self.member is None else self.member.conf_state
 
     def state(self) -> bytes:
@@ -175,7 +175,10 @@ class Server:
         )
 
     def crash(self, *, power: bool) -> None:
-        """End the process. With `power`, simulate a power failure, in which unsynced writes are lost."""
+        """End the process.
+
+        If `power` is true, simulate a power failure, in which unsynced writes are lost.
+        """
         self.world.note(f"n{self.id} {'loses power' if power else 'is killed'}")
         self.world.count["power failures" if power else "kills"] += 1
         if self.log is not None:
@@ -258,7 +261,7 @@ class Server:
     # events
 
     def _tick(self, life: int) -> bool:
-        """Deliver a tick of this node's clock. Return True if it had no effect."""
+        """Deliver a tick of this node's clock. Return True if the tick had no effect."""
         member, world = self.member, self.world
         if life != self.life or member is None:
             return True
@@ -474,7 +477,10 @@ class Server:
                 invariants.check_commit_quorum(committed, node.term, node.conf_state, logs)
 
     def _term_in_log(self, index: int) -> int | None:
-        """Return the term of an entry in the core's log, stored or not, or 0 if it was compacted."""
+        """Return the term of an entry in the Raft core's log, whether or not the entry is persisted.
+
+        Return 0 if the entry was compacted.
+        """
         assert self.member is not None, "only a running node leads"
         log = self.member.core._raft.log  # noqa: SLF001 - as above
         if index > log.last_index:

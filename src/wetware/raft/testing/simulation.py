@@ -96,7 +96,7 @@ class Simulation:
     Attributes:
         step: the number of steps so far.
         told: the last lines of the trace.
-        ending: whether faults have stopped, and the group should converge.
+        ending: whether fault injection has stopped, so that the group should converge.
     """
 
     def __init__(
@@ -140,7 +140,7 @@ class Simulation:
 
     @property
     def events(self) -> int:
-        """The number of events planned so far."""
+        """The number of events scheduled so far."""
         return self._order
 
     def below(self, limit: int) -> int:
@@ -185,7 +185,7 @@ class Simulation:
         return self.invariants.membership or self._founding
 
     def is_change_under_way(self) -> bool:
-        """Return whether a message in flight may bring a membership change to a leader."""
+        """Return whether a message in flight may deliver a membership change request to a leader."""
         return any(
             message.type is MessageType.PROP and any(entry.type for entry in message.entries)
             for _, _, event, arguments in self._events
@@ -314,7 +314,7 @@ class Simulation:
             self.at(self.below(300), client.begin)
 
     def run_for(self, time: int) -> None:
-        """Let `time` hundredths of a tick pass without faults. Call `begin` first."""
+        """Run the simulation without faults for `time`, in hundredths of a tick. Call `begin` first."""
         end = self._now + time
         while self._events and self._events[0][0] <= end:
             self._take_step()
@@ -416,7 +416,7 @@ class Simulation:
 
 
 def simulate(seed: int, steps: int = STEPS) -> Result:
-    """Run one seed.
+    """Run the simulation with one random seed.
 
     Raises:
         SimulationFailure: a bug was found.

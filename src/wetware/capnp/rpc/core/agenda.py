@@ -42,7 +42,7 @@ class CallbackQueue:
         self.wake = wake
 
     def post(self, do: Callable[[Any], object], what: Any) -> None:
-        """Queue `do(what)`."""
+        """Queue a call of the function `do` with the argument `what`."""
         self.due.append((do, what))
         if not self.busy:
             self.wake()

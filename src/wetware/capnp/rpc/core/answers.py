@@ -55,9 +55,10 @@ class AnswerEntry:
         id: the question id.
         answer: the pending or settled results.
         returned: whether its `Return` was sent.
-        elsewhere: whether the caller wants the results kept for another question (`sendResultsTo.yourself`).
-        taken: whether that other question has claimed them.
-        tail: the question that the caller takes the results from.
+        elsewhere: whether the caller asked this side to keep the results for another call
+            (`sendResultsTo.yourself`).
+        taken: whether that other call has claimed the results.
+        tail: the outgoing tail call from which the caller takes the results.
         content: the results as they were sent, if they hold capabilities.
         descriptors: the descriptors of those capabilities.
         size: the size of the params in bytes.
@@ -189,9 +190,9 @@ class Answers:
 
     Attributes:
         running: the number of calls in progress, including cancelled ones whose handlers still run.
-        bytes_in: the total size of their params.
+        bytes_in: the total size of the parameters of those calls.
         finished: removed entries whose result capabilities are still to be released.
-        watch: an optional callback that gets the interface and method of each admitted call.
+        watch: an optional callback that receives the interface id and method id of each accepted call.
     """
 
     __slots__ = ("_connection", "bytes_in", "entries", "finished", "running", "watch")
@@ -303,7 +304,7 @@ class Answers:
             self._connection.exports.release_descriptors(entry.descriptors)
 
     def target(self, target: Target) -> Cap:
-        """Return the capability that a message target names."""
+        """Return the capability that a `MessageTarget` refers to."""
         number, path = target
         if path is None:
             return self._connection.exports.get(number)
@@ -313,7 +314,7 @@ class Answers:
         return entry.answer.pipe(path)
 
     def pipelined(self, number: int, path: Path) -> Cap:
-        """Return the capability that a `receiverAnswer` descriptor names."""
+        """Return the capability that a `receiverAnswer` descriptor refers to."""
         entry = self.entries.get(number)
         if entry is None or entry.answer is None:
             return _missing_answer_cap()
@@ -330,7 +331,7 @@ class Answers:
         return entry.answer
 
     def disconnect(self) -> None:
-        """Cancel all calls: the connection has ended."""
+        """Cancel all calls, because the connection has ended."""
         entries, self.entries = self.entries, {}
         self.finished.clear()
         for entry in entries.values():

@@ -80,18 +80,21 @@ class Cap(hooks.Hook):
         return self
 
     def watch(self, watcher: Callable[[Any], object], what: Any) -> None:
-        """Queue `watcher(what)` when this promise resolves. No effect if the capability is not a promise."""
+        """Register `watcher`, to be called with the argument `what` after this promise resolves.
+
+        This has no effect if the capability is not a promise.
+        """
 
     def unwatch(self, what: Any) -> None:
-        """Remove the watcher that was registered for `what`."""
+        """Remove the callback that `watch` registered with the argument `what`."""
 
 
 class Answer(hooks.Answer):
-    """The base class of answers.
+    """The base class for the eventual results of a call.
 
     Attributes:
-        content: the results, once `done` without an error.
-        failure: why there are none, once `done`.
+        content: the results, if the call has completed successfully.
+        failure: the error, if the call has failed.
     """
 
     __slots__ = ("__weakref__", "_followers", "_inner", "_listeners", "_pipes", "content", "done", "failure")
@@ -110,7 +113,7 @@ class Answer(hooks.Answer):
     def pipe(self, path: Path) -> Cap:
         """Return the promised capability at `path` in the results, for making one immediate call.
 
-        Unlike `pipeline`, this does not mark the promise as held for later calls.
+        Unlike `pipeline`, this method does not record that the promise may receive further calls.
         """
         answer = self
         while True:
@@ -183,7 +186,10 @@ class Answer(hooks.Answer):
             leader._followers.append(self)
 
     def settle(self, content: Content | None, error: BaseException | None) -> None:
-        """Settle with `content` or `error`. No effect if already settled."""
+        """Complete the call with the results `content` or with `error`.
+
+        This has no effect if the call has already completed.
+        """
         answer = self
         rest: deque[tuple[Answer, Content | None]] | None = None
         while True:
@@ -261,7 +267,10 @@ def cycle_error() -> FailedError:
 
 
 def capability_at(answer: Answer, path: Path) -> Cap:
-    """Return the capability at `path` of a settled answer, or a broken one if there is none."""
+    """Return the capability at `path` in the results of a completed call.
+
+    If there is no such capability, return a broken capability, whose calls all fail.
+    """
     if answer.failure is not None:
         return BrokenCap(answer.failure)
     content = answer.content

@@ -46,14 +46,15 @@ class Connection:
         wire: the destination of outgoing messages.
         bootstrap: returns the bootstrap capability for the peer, or None if there is none.
         limits: the resource limits.
-        tail_calls: whether calls that lead back to the peer are sent as tail calls; off for peers that do not
-            support them.
+        tail_calls: whether calls that lead back to the peer are sent as tail calls. Disable this for peers
+            that do not support tail calls.
 
     Attributes:
         ending: called with this connection when it ends, before its tables are emptied.
         error: why the connection has ended; None while it is open.
-        exceeded: the limit that the peer exceeded, if that ended the connection.
-        handoff: the three-party handoff of this connection; None if it speaks only level 1.
+        exceeded: the limit that the peer exceeded, if the connection was ended for that reason.
+        handoff: the three-party handoff state of this connection; None if the connection supports only level
+            1 of the RPC protocol.
     """
 
     __slots__ = (
@@ -176,7 +177,7 @@ class Connection:
         self.disconnect(PeerAbortedError(f"the peer aborted the connection: {reason}"))
 
     def on_unimplemented_call(self, question: int, *, elsewhere: bool) -> None:
-        """Handle the peer's `Unimplemented` reply to a question."""
+        """Handle the peer's `Unimplemented` reply to an outgoing request."""
         if elsewhere:
             self.tail_calls = False
         self.questions.on_unimplemented(question)

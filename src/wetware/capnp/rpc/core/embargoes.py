@@ -32,7 +32,11 @@ __all__ = ["Embargoes"]
 
 
 class Embargoes:
-    """The embargoes of one connection."""
+    """The embargoes of one connection.
+
+    An embargo delays new calls to a resolved promise until earlier calls have been delivered, to preserve
+    their order.
+    """
 
     __slots__ = ("_connection", "_ids", "entries")
 
@@ -56,7 +60,7 @@ class Embargoes:
         return promise
 
     def on_reply(self, number: int) -> None:
-        """Lift an embargo: the peer has replied."""
+        """Lift an embargo, because the peer has replied to the `Disembargo` request."""
         found = self.entries.pop(number, None)
         if found is None:
             raise ProtocolError(f"unknown embargo {number}")
@@ -110,7 +114,7 @@ class Embargoes:
             self._connection.wire.disembargo(address, number, reply=True)
 
     def disconnect(self, error: BaseException) -> None:
-        """Break all embargoed promises: the connection has ended."""
+        """Fail all embargoed promises, because the connection has ended."""
         entries, self.entries = self.entries, {}
         for promise, _target in entries.values():
             promise.resolve(BrokenCap(error))

@@ -70,9 +70,10 @@ class Encoder:
     Attributes:
         pieces: the chunks to send, in order.
         size: their total size in bytes.
-        urgent: whether the peer waits for any of them; otherwise they can wait for the next write.
-        probe: returns the bytes buffered in the transport; None while that buffer is small. While it is set,
-            results count towards `queued_result_bytes`.
+        urgent: whether the peer is waiting for any of the chunks. If not, the chunks can be delayed until the
+            next write.
+        probe: a function that returns the number of bytes buffered in the transport; None while that buffer
+            is small. While this function is set, results count towards `queued_result_bytes`.
         backlog: for each counted result, its end offset in the outgoing stream and its size.
         trace: an optional callback that gets each framed message.
     """
@@ -347,7 +348,7 @@ class Encoder:
         )
 
     def resolve(self, promise: int, descriptor: Descriptor) -> None:
-        """Send a `Resolve` to a capability."""
+        """Send a `Resolve` message that resolves a promise to a capability."""
         entry = _capabilities((descriptor,))[8:]  # without the list's tag
         # Resolve: 3 data, 4 its pointer; 5, 6 CapDescriptor
         head = layout.RESOLVE_HEAD.pack(
@@ -364,7 +365,7 @@ class Encoder:
         self._queue_urgent(head + entry)
 
     def resolve_broken(self, promise: int, kind: int, reason: str) -> None:
-        """Send a `Resolve` to an exception."""
+        """Send a `Resolve` message that rejects a promise with an exception."""
         error = _exception(kind, reason)
         head = layout.RESOLVE_HEAD.pack(
             0,
@@ -413,8 +414,8 @@ class Encoder:
     def _handoff(self, kind: int, word: int, pointer: int, first: bytes, second: bytes) -> None:
         """Send a three-party handoff (level 3) message.
 
-        The message's struct has the data word `word`, `pointer` to the encoded object `first`, and `second`
-        as a `Data` field.
+        The message's struct has three parts: the data word `word`, the pointer `pointer`, which refers to the
+        encoded object `first`, and a `Data` field with the bytes `second`.
         """
         rest = first + _padded(second)
         to_second = layout.byte_list(5, 6 + (len(first) >> 3), len(second)) if second else 0
@@ -505,7 +506,7 @@ def _padded(data: bytes) -> bytes:
 
 
 def _encode_path(path: Sequence[int]) -> bytes:
-    """Encode a list of `PromisedAnswer.Op` with its tag; an empty path takes no bytes."""
+    """Encode a list of `PromisedAnswer.Op` with its tag word. An empty path is encoded as zero bytes."""
     if not path:
         return b""
     return _U64.pack(len(path) << 2 | 1 << 32) + b"".join([_U64.pack(1 | step << 16) for step in path])

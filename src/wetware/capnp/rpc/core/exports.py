@@ -79,7 +79,7 @@ class Export:
         cap: the target of calls.
         count: the reference count.
         resolution: the descriptor sent in the `Resolve`, once a promise has resolved.
-        kind: the descriptor kind, unless it is a promise.
+        kind: the kind of `CapDescriptor` to send, unless the capability is a promise.
     """
 
     __slots__ = ("cap", "count", "id", "kind", "resolution")
@@ -201,7 +201,7 @@ class Exports:
         return entry.resolution
 
     def disconnect(self) -> None:
-        """Drop all entries: the connection has ended."""
+        """Drop all entries, because the connection has ended."""
         entries, self.entries = self.entries, {}
         for entry in entries.values():
             self._forget(entry)

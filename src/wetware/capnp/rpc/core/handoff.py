@@ -68,16 +68,18 @@ class Handoff:
 
     Args:
         connection: the connection.
-        provisions: the open provisions of this vat, shared by its connections.
+        provisions: the capabilities that this vat is currently offering to third parties. All connections of
+            the vat share this object.
         peer: the authenticated id of the vat at the other end.
         peer_accepts: whether the peer can be a recipient.
 
     Attributes:
         gifts: the open handoffs that this vat has started, with the peer as host or as recipient.
-        provided: the peer's provisions by question id, until their `Finish`.
+        provided: the peer's `Provide` requests by question id. Each is kept until its `Finish` message
+            arrives.
         receiving: the open handoffs that the peer has started, with this vat as recipient.
-        promised: the unresolved promises that this vat has passed from or to the peer, each with the other
-            connection. A handoff may start when one resolves.
+        promised: the unresolved promises that this vat has passed from or to the peer, each mapped to the
+            handoff state of the other connection. A handoff may start when such a promise resolves.
         on_drained: callbacks to run once when `is_giving` becomes false.
     """
 
@@ -168,7 +170,7 @@ class Handoff:
     # --- as host
 
     def is_transferable(self, cap: Cap) -> bool:
-        """Return whether the peer may hand off a capability that this vat exports to it."""
+        """Return whether the peer may pass `cap`, an export of this vat, directly to a third party."""
         return self.network.is_transferable(cap) and self.network.allows_giver(self.peer)
 
     def on_provide(self, number: int, target: Target, recipient: bytes) -> None:
@@ -279,7 +281,8 @@ class _IncomingHandoff:
     """The recipient's side of one handoff.
 
     Attributes:
-        promise: queues calls, and resolves to the host's capability or to the vine.
+        promise: a promise that queues calls. It resolves to the host's capability, or to the fallback proxy
+            (vine).
     """
 
     def __init__(self, giver: Handoff, vine: ImportCap, key: ProvisionKey) -> None:
@@ -292,12 +295,12 @@ class _IncomingHandoff:
         giver.receiving[self] = None
 
     def expire_in(self, seconds: float) -> None:
-        """Replace the timeout."""
+        """Restart the handoff's timeout, so that it expires in `seconds`."""
         self._timer.cancel()
         self._timer = self._giver.network.call_later(seconds, self._end)
 
     def start(self, host: bytes) -> None:
-        """Connect to the host and accept the provision."""
+        """Connect to the host, and accept the capability that is being handed off."""
         network = self._giver.network
         if host == network.identity:  # the capability has come back to its host over another connection
             self._accept(None)

@@ -68,7 +68,7 @@ class Imports:
         self.released_by_collector = 0
 
     def receive(self, descriptor: Descriptor) -> Cap | None:
-        """Return the capability that a `CapDescriptor` names."""
+        """Return the capability that a `CapDescriptor` refers to."""
         kind, number, path = descriptor
         if kind == NONE:
             return None
@@ -122,7 +122,7 @@ class Imports:
             self._connection.send_release(entry.id, entry.count)
 
     def refuse(self, descriptors: Sequence[Descriptor]) -> None:
-        """Release the capabilities of a payload that is refused."""
+        """Release the capabilities in a payload that this side has refused."""
         for kind, number, _path in descriptors:
             if kind in (SENDER_HOSTED, SENDER_PROMISE, THIRD_PARTY_HOSTED, TRANSFERABLE):
                 self._connection.send_release(number, 1)
@@ -142,7 +142,7 @@ class Imports:
         self.release(entry)
 
     def on_resolve_broken(self, promise: int, error: BaseException) -> None:
-        """Break an imported promise."""
+        """Reject an imported promise with an error."""
         entry = self.entries.get(promise)
         cap = entry.cap() if entry is not None and entry.cap is not None else None
         if entry is None or cap is None:
@@ -153,7 +153,7 @@ class Imports:
         self.release(entry)
 
     def disconnect(self, error: BaseException) -> None:
-        """Break all imported promises: the connection has ended."""
+        """Fail all imported promises, because the connection has ended."""
         entries, self.entries = self.entries, {}
         for entry in entries.values():
             cap = entry.cap() if entry.cap is not None else None

@@ -13,17 +13,23 @@ from typing import Final
 
 
 def struct(at: int, to: int, data: int, pointers: int) -> int:
-    """Return the pointer at word `at` to a struct at word `to`."""
+    """Return a struct pointer that is located at word index `at` and points to word index `to`."""
     return (to - at - 1) << 2 & 0xFFFFFFFF | data << 32 | pointers << 48
 
 
 def composite(at: int, to: int, words: int) -> int:
-    """Return the pointer at word `at` to a struct list at word `to`; `words` excludes its tag."""
+    """Return a pointer that is located at word index `at` and points to a struct list at word index `to`.
+
+    `words` is the size of the list in words, excluding its tag word.
+    """
     return (to - at - 1) << 2 & 0xFFFFFFFF | 1 | 7 << 32 | words << 35
 
 
 def byte_list(at: int, to: int, count: int) -> int:
-    """Return the pointer at word `at` to a list of `count` bytes at word `to`."""
+    """Return a pointer that is located at word index `at` and points to a byte list at word index `to`.
+
+    The list has `count` bytes.
+    """
     return (to - at - 1) << 2 & 0xFFFFFFFF | 1 | 2 << 32 | count << 35
 
 

@@ -20,15 +20,15 @@ class Limits:
         message_bytes: the maximum size of a message.
         segments: the maximum number of segments in an incoming message.
         calls_in: the maximum number of incoming calls in progress.
-        call_bytes_in: the maximum total size of their params.
+        call_bytes_in: the maximum total size of the parameters of incoming calls in progress.
         questions: the maximum number of outgoing calls in progress.
         exports: the maximum number of exported capabilities.
         imports: the maximum number of imported capabilities.
         caps_in_message: the maximum number of capabilities in one message.
         path: the maximum length of a pipelined capability's path.
-        send_bytes: the unsent bytes beyond which calls in both directions fail.
-        pause_bytes: the unsent bytes beyond which the peer's messages are not handled.
-        answer_bytes: the maximum size of results that the peer has not finished.
+        send_bytes: the limit on unsent bytes. Above this limit, calls in both directions fail.
+        pause_bytes: the number of unsent bytes above which the peer's messages are not handled.
+        answer_bytes: the maximum size of the results for which the peer has not sent a `Finish` message yet.
     """
 
     message_bytes: int = 64 << 20

@@ -49,7 +49,7 @@ class TailCaller(Protocol):
     """The interface of a remote call's answer table entry, through which a handler makes tail calls."""
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
-        """Answer with a tail call to `target`; return None if the caller does not host `target`."""
+        """Answer the call with a tail call to `target`. Return None if the caller does not host `target`."""
         ...
 
 
@@ -87,7 +87,7 @@ class LocalCap(Cap):
 
 
 class LocalCall(QueuedAnswer):
-    """One call to an object in this vat. The call also serves as its own answer.
+    """One call to an object in this vat. This object also holds the call's eventual results.
 
     Attributes:
         cap: the object called; None once the call has settled.

@@ -27,9 +27,9 @@ class RpcMessage(MessageReader):
     """One message of the protocol.
 
     Attributes:
-        segment: the segment of the content's pointer, once the message was decoded.
-        pointer: its byte offset there.
-        size: the bytes of the message.
+        segment: the segment that contains the pointer to the content, once the message has been decoded.
+        pointer: the byte offset of that pointer in the segment.
+        size: the size of the message in bytes.
     """
 
     __slots__ = ("pointer", "segment", "size")

@@ -218,6 +218,6 @@ class Peer:
         return b"".join(self.take())
 
     def end(self, why: str = "the peer has closed the connection") -> None:
-        """End the connection: the stream has ended."""
+        """End the connection, because the byte stream has ended."""
         self.connection.disconnect(DisconnectedError(why))
         self.agenda.run()

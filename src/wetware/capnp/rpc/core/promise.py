@@ -75,9 +75,9 @@ class PromiseCap(PromiseBase):
     """A promise created in this vat.
 
     Attributes:
-        resolving: whether its target is known, although the queue may not have been flushed yet.
-        held: whether it was handed out, so that more calls may come.
-        owner: the answer that it belongs to, until it resolves.
+        resolving: whether the promise's target is known. The queued calls may not have been forwarded yet.
+        held: whether the promise was handed out, so that it may receive more calls.
+        owner: the pending answer that the promise belongs to, until the promise resolves.
     """
 
     __slots__ = ("_queue", "held", "owner", "resolving")
@@ -128,10 +128,11 @@ class PromiseCap(PromiseBase):
 
 
 class QueuedAnswer(Answer):
-    """An answer whose pipelined capabilities are promises of this vat.
+    """The pending results of a call, whose pipelined capabilities are promises created in this vat.
 
     Attributes:
-        unwanted: whether it was cancelled, which takes effect once nothing depends on it.
+        unwanted: whether the call was cancelled. The cancellation takes effect once nothing depends on the
+            results.
     """
 
     __slots__ = ("_agenda", "unwanted")

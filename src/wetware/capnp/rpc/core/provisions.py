@@ -47,7 +47,7 @@ PROVISION_TIMEOUT_SECONDS: Final = 20.0
 
 
 class ProvisionKey(NamedTuple):
-    """The identity of a provision."""
+    """Identifies a capability that is offered in a three-party handoff, by giver, recipient and token."""
 
     giver: bytes
     recipient: bytes
@@ -63,8 +63,8 @@ class _Provision:
     """The host's record of the messages that have arrived for one handoff.
 
     Attributes:
-        cap: the capability, after the `Provide`.
-        answer: the answer to the `Accept`, after that has arrived.
+        cap: the capability, once the `Provide` message has arrived.
+        answer: the answer to the `Accept` message, once that message has arrived.
         embargo: the embargo id of the `Accept`; empty if it has none.
         lifted: the embargo id of the `Disembargo`.
     """
@@ -93,7 +93,10 @@ class Provisions:
         return len(self._open)
 
     def provide(self, key: ProvisionKey, cap: Cap) -> None:
-        """Offer a capability to its recipient, or close the provision if that is not allowed."""
+        """Offer a capability to the recipient of a handoff.
+
+        If the handoff is not allowed, withdraw the offer instead.
+        """
         network, known = self.network, self._open.get(key)
         if key in self._closed or (known is not None and known.cap is not None):
             return
@@ -129,14 +132,14 @@ class Provisions:
         return answer
 
     def disembargo(self, key: ProvisionKey, embargo: bytes) -> None:
-        """Lift an embargo: all calls that the recipient sent through the giver have arrived."""
+        """Lift an embargo, because all calls that the recipient sent through the giver have arrived."""
         entry = self._open.get(key)
         if entry is not None:
             entry.lifted = embargo
             self._complete(key)
 
     def close(self, key: ProvisionKey) -> None:
-        """End a provision, and fail an `Accept` that waits for it. Idempotent."""
+        """Withdraw the offer of a capability, and fail any `Accept` that is waiting for it. Idempotent."""
         self._closed[key] = None
         if len(self._closed) > MAX_CLOSED_KEYS:
             del self._closed[next(iter(self._closed))]

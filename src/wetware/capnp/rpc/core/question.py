@@ -33,7 +33,7 @@ class Question(Answer):
         exports: the descriptors of the capabilities in its params.
         finished: whether its `Finish` was sent.
         returned: whether its `Return` was received.
-        tail: whether its results go to the peer's own question.
+        tail: whether this is a tail call, whose results the peer uses to answer one of its own calls.
     """
 
     __slots__ = (
@@ -194,7 +194,7 @@ class Question(Answer):
         self.follow(inner)
 
     def set_results(self, content: Content, descriptors: Sequence[Descriptor]) -> None:
-        """Settle with results."""
+        """Complete the call with its results."""
         self._descriptors = descriptors
         self.settle(content, None)
 

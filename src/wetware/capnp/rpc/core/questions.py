@@ -49,7 +49,7 @@ __all__ = ["Question", "Questions"]
 
 
 class Questions:
-    """The question table of one connection."""
+    """The table of outgoing calls ("questions" in Cap'n Proto) of one connection."""
 
     __slots__ = ("_connection", "_ids", "entries")
 
@@ -103,7 +103,10 @@ class Questions:
         return question
 
     def add(self) -> Question:
-        """Add a question without params. The caller sends its message."""
+        """Add an outgoing request without parameters to the question table.
+
+        The caller must send the request's message.
+        """
         number = self._ids.allocate()
         question = self.entries[number] = Question(self._connection, number, ())
         return question
@@ -248,7 +251,7 @@ class Questions:
         self._end(question)
 
     def disconnect(self, error: BaseException) -> None:
-        """Fail all questions: the connection has ended."""
+        """Fail all outgoing calls, because the connection has ended."""
         entries, self.entries = self.entries, {}
         if type(error) is DisconnectedError:
             error = UnansweredError(f"{error}; no answer was received, so the call may have happened")
@@ -267,7 +270,7 @@ class Questions:
         return question
 
     def _finish_and_remove(self, question: Question, *, no_finish: bool) -> None:
-        """Finish and remove a question that has returned."""
+        """Send the `Finish` for an outgoing call that has returned, and remove the call from the table."""
         if not question.finished and not no_finish:
             question.finished = True
             if self._connection.error is None:

@@ -32,7 +32,8 @@ class ImportCap(Cap):
     """An imported capability that is not a promise.
 
     Attributes:
-        target: its replacement after `resume`, usually the same object over a new connection.
+        target: the replacement capability that `resume` has set. This is usually the same object, reached
+            over a new connection.
         transferable: whether the peer allows this capability to be handed off to a third party.
     """
 
@@ -65,7 +66,7 @@ class ImportCap(Cap):
         return (self.entry.id, None)
 
     def describe(self) -> Descriptor:
-        """Return the `CapDescriptor` that names this capability to its host."""
+        """Return the `CapDescriptor` that identifies this capability to its host."""
         return (3, self.entry.id, None)
 
     def __del__(self) -> None:
@@ -138,7 +139,7 @@ class ImportPromise(RemotePromise):
 
 
 class PipelinedCap(RemotePromise):
-    """A promised capability in the results of a question."""
+    """A promised capability in the results of an outgoing call."""
 
     __slots__ = ("path", "question")
 

@@ -54,7 +54,7 @@ class Inflights:
         self._bytes += size
 
     def free_to(self, index: int) -> None:
-        """Free the appends up to `index`, which the follower has acknowledged."""
+        """Remove the in-flight appends up to `index`, because the follower has acknowledged them."""
         window = self._window
         while window and window[0][0] <= index:
             self._bytes -= window.popleft()[1]

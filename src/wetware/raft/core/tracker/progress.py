@@ -196,7 +196,7 @@ class Progress:
         Return False if the rejection is stale (rule 4 in the module docstring).
 
         Args:
-            index: the entry before the rejected ones.
+            index: the index of the entry that precedes the rejected entries.
             hint: the highest index at which the follower's log may match.
         """
         if self.state is FlowState.REPLICATE:

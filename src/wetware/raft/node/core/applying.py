@@ -85,7 +85,7 @@ class ApplyMixin:
         self._outcomes: list[tuple[Any, Any]] = []
 
     def take_ready(self) -> None:
-        """Take the core's pending work."""
+        """Fetch and handle the Raft core's pending work (its `Ready`)."""
         raise NotImplementedError
 
     def _deliver(self, responses: Sequence[Message]) -> None:

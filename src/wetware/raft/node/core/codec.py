@@ -127,7 +127,7 @@ def decode_batch(data: bytes | memoryview, self_id: int, peer: int | None = None
     Args:
         data: the batch.
         self_id: the receiver.
-        peer: the sender, if it is authenticated.
+        peer: the sender's id, if the sender is authenticated.
 
     Raises:
         ProtocolError: the batch is malformed, or contains messages that no peer may send.
@@ -206,7 +206,7 @@ class SnapshotHead(NamedTuple):
     crc: int
 
     def complete(self, data: bytes) -> Message:
-        """Verify the data and return the message with it attached.
+        """Verify the snapshot data, and return the message with the data attached.
 
         Raises:
             ProtocolError: the data does not match the header.

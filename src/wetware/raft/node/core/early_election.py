@@ -32,7 +32,7 @@ MAX_DELAY_TICKS: Final = 6
 
 
 class EarlyElection:
-    """Decides when one member campaigns before its election timeout.
+    """Decides when a member starts an election before its election timeout has expired.
 
     Args:
         core: the consensus core.

@@ -63,7 +63,10 @@ __all__ = ["Member"]
 
 
 class _CoreStorage:
-    """The core's view of the log. Snapshots for followers are produced on demand."""
+    """The Raft core's view of the log.
+
+    When a follower needs a snapshot, the snapshot is created on demand.
+    """
 
     def __init__(self, store: Store, give: Callable[[], Snapshot]) -> None:
         self.initial_state = store.initial_state
@@ -183,7 +186,7 @@ class Member(ApplyMixin):
     def put_session(
         self, token: Any, session: int, sequence: int, done: int, item: Item, deadline: float
     ) -> None:
-        """Like `put`, but in a client's session."""
+        """Propose an item like `put`, but as part of a client's session."""
         self._check_member()
         self.proposals.put_session(token, session, sequence, done, self._command(item), deadline)
 
@@ -275,7 +278,7 @@ class Member(ApplyMixin):
             raise wrong
 
     def disconnected(self, peer: int) -> None:
-        """Handle the loss of the connection to a peer that cannot be reached again."""
+        """Handle a lost connection to a peer, after reconnecting to the peer has failed."""
         self._early_election.leader_lost(peer)
 
     def snapshot_sent(self, peer: int, *, ok: bool) -> None:

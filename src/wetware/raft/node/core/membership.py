@@ -80,7 +80,7 @@ class MembershipQueue:
     ) -> list[tuple[Any, WetwareError]]:
         """Queue a request for a membership change.
 
-        If it overrides a conflicting request, return that request's tokens, each with an error.
+        If the new request overrides a conflicting one, return that request's tokens, each with an error.
         """
         known = self._requests.get(node_id)
         overridden: list[tuple[Any, WetwareError]] = []
@@ -115,7 +115,11 @@ class MembershipQueue:
     def next(
         self, state: ConfState, progress: Mapping[int, ProgressStatus], last_index: int
     ) -> tuple[ConfChange | None, list[tuple[Any, WetwareError]]]:
-        """Return the next change to propose (or None), and the tokens of unsatisfiable requests."""
+        """Return the next membership change to propose, and the requests that cannot be satisfied.
+
+        The change is None if there is nothing to propose. Each failed request is returned as its token and an
+        error.
+        """
         failed: list[tuple[Any, WetwareError]] = []
         if state.voters_outgoing:
             return None, failed  # leave the joint configuration first

@@ -84,7 +84,10 @@ class MembershipChanges:
         self._dead.record_contact(node_id)
 
     def tick_dead_members(self, state: ConfState) -> None:
-        """Advance by one core tick, and request the removal of dead members of `state`."""
+        """Advance by one tick of the Raft core, and request the removal of dead members.
+
+        `state` is the current membership.
+        """
         if self._is_leader():
             for silent in self._dead.tick(state, self._core.id):
                 self.request_change(None, silent, Goal.GONE, _FOREVER)
@@ -130,7 +133,7 @@ class MembershipChanges:
             self._finish(token, result)
 
     def on_membership_applied(self, state: ConfState) -> None:
-        """Record the membership that has taken effect here."""
+        """Record that a new membership has taken effect on this member."""
         self._in_force.add(self._queue.take_fulfilled(state))
 
     def became_leader(self) -> None:

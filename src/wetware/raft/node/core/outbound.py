@@ -34,7 +34,8 @@ class Outbox:
 
     Args:
         max_messages: the maximum number of queued messages.
-        max_bytes: the maximum number of queued bytes. A larger message is queued alone.
+        max_bytes: the maximum number of queued bytes. A message that exceeds this limit is queued as the only
+            message.
     """
 
     def __init__(self, *, max_messages: int, max_bytes: int) -> None:
@@ -65,7 +66,10 @@ class Outbox:
         return False
 
     def _drop(self, *, appends: bool) -> None:
-        """Drop the oldest messages until a new message fits. With `appends`, drop only append messages."""
+        """Drop the oldest messages until a new message fits.
+
+        If `appends` is true, drop only append messages.
+        """
         count = len(self._queue) + 1
         kept: deque[tuple[Message, int]] = deque()
         for message, size in self._queue:

@@ -61,8 +61,9 @@ class Proposals:
         randbytes: returns random bytes, for the nonces of new sessions.
         max_results: the number of results that the group retains per session.
         max_waiting: the maximum number of pending commands.
-        max_bytes: their maximum total size.
-        resend_after: the seconds after which a follower retries; doubled with each attempt.
+        max_bytes: the maximum total size of the pending commands.
+        resend_after: the delay in seconds before a follower retries a command. The delay doubles with each
+            attempt.
     """
 
     def __init__(
@@ -153,7 +154,7 @@ class Proposals:
 
     @property
     def has_staged(self) -> bool:
-        """Whether `take` may return anything."""
+        """Whether there may be commands for `take` to return."""
         return bool(self._staged or self._own_waiting)
 
     def take(self, max_bytes: int, now: float) -> list[tuple[Key, bytes]]:

@@ -65,7 +65,7 @@ class ReadQueue:
 
     @property
     def has_confirmed(self) -> bool:
-        """Whether `ready` may return tokens."""
+        """Whether the leader has confirmed any reads, so that `ready` may return their tokens."""
         return bool(self._confirmed)
 
     def enqueue(self, token: Any, deadline: float) -> None:

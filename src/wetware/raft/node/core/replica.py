@@ -43,7 +43,7 @@ _CHUNK_BYTES = 1 << 20
 
 
 class PendingApply:
-    """A command whose `apply` returned an awaitable."""
+    """A command for which the state machine's `apply` method returned an awaitable."""
 
     __slots__ = ("command", "index", "result")
 
@@ -66,7 +66,8 @@ class Replica:
         machine: the user's state machine.
         max_sessions: the number of client sessions to retain. It must be the same on all members.
         max_results: the number of results to retain per session. It must be the same on all members.
-        report: called with the entry's index and the exception, unless that is a `WetwareError`.
+        report: called with the entry's index and the exception if the state machine raises an exception other
+            than `WetwareError`.
     """
 
     def __init__(

@@ -70,10 +70,10 @@ class WriteJob:
     """A write to the log.
 
     Attributes:
-        light: whether the job only updates the commit index. The log does not write such an update by itself,
-            so `run` can be skipped.
+        light: whether the job only updates the commit index. The log does not write such an update unless
+            there is other data to write, so `run` can be skipped.
         size: the size of the entries in bytes, or infinity if the job does more than write entries.
-        partial: whether it writes a chunk of a snapshot.
+        partial: whether the job writes a chunk of a snapshot.
         failure: the error from writing a snapshot chunk, which is not fatal for the member.
     """
 
@@ -129,7 +129,7 @@ class _SnapshotInProgress:
 
 
 class LogWrites:
-    """The writes to one member's log, and its snapshots.
+    """Manages the writes to one member's log, and the member's snapshots.
 
     Args:
         store: the log.
@@ -301,7 +301,7 @@ class LogWrites:
         return self._making
 
     def start_snapshot(self, index: int, state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
-        """Start writing a snapshot. `pieces` yields the state machine's state at `index`."""
+        """Start writing a snapshot. `pieces` yields chunks of the serialized state as of `index`."""
         self._saving = _SnapshotInProgress(index, state, pieces)
         self._waited = False
         self._grown = self._saved = 0

@@ -75,8 +75,8 @@ class ThriftyReplication:
 
         Args:
             now: the time, in seconds.
-            members: the present members.
-            requesters: followers that have forwarded a request lately.
+            members: the current membership.
+            requesters: the followers that have recently forwarded a request.
         """
         core = self._core
         if core.role is not Role.LEADER:
