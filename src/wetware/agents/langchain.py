@@ -51,7 +51,8 @@ def python_tool(
     Args:
         called: The tool's name for the model.
         functions: Functions (sync or async) and LangChain tools that the code may call, by name.
-        keep: A name under which the session outlives this program; see `Node.interpreter`.
+        keep: A name under which the session is saved, so that it outlives this program; see
+            `Node.interpreter`.
         **spec: The inputs, grants and limits of the code; see `RunSpec`.
     """
     session = Session(keep=keep, **spec)

@@ -46,7 +46,8 @@ class SandboxExecutor(PythonExecutor):  # type: ignore[misc]  # untyped base cla
     """Runs an agent's code in a sandbox whose variables and files persist between steps.
 
     Args:
-        keep: A name under which the session outlives this program; see `Node.interpreter`.
+        keep: A name under which the session is saved, so that it outlives this program; see
+            `Node.interpreter`.
         **spec: The inputs, grants and limits of the code; see `RunSpec`.
 
     Attributes:

@@ -19,7 +19,7 @@ def exponential_delay(attempt: int, first: float, most: float) -> float:
 
 
 class ExponentialBackoff:
-    """The retry schedule of one operation. It reads no clock: the time is passed in.
+    """The retry schedule of one operation. The caller passes in the current time.
 
     Args:
         first: the initial delay in seconds.
@@ -40,7 +40,7 @@ class ExponentialBackoff:
         self.next = float("-inf")
 
     def wait(self) -> float:
-        """Return the delay in seconds, and increase the next one."""
+        """Return the current delay in seconds, and increase the delay for the next attempt."""
         seconds = exponential_delay(self._attempt, self.first, self.most)
         self._attempt += 1
         if self._random is not None:

@@ -23,7 +23,7 @@ _DIGIT_PAIRS: Final = [one + other for one in _ALPHABET for other in _ALPHABET]
 
 
 def b58encode(data: bytes) -> str:
-    """Write bytes as base58btc; each leading zero byte is a `1`."""
+    """Encode bytes as base58btc text. Each leading zero byte becomes the character `1`."""
     number, pairs = int.from_bytes(data), []
     while number:
         number, pair = divmod(number, 3364)
@@ -34,7 +34,7 @@ def b58encode(data: bytes) -> str:
 
 
 def b58decode(text: str, *, longest: int = 128) -> bytes:
-    """Read base58btc of at most `longest` characters.
+    """Decode base58btc text that has at most `longest` characters.
 
     Raises:
         LocalError: the text is too long, or contains a character outside the alphabet.

@@ -18,7 +18,10 @@ def find_go() -> str | None:
 
 
 def find_zig() -> list[str]:
-    """Return the command that runs zig, which also compiles C; empty if zig is not installed."""
+    """Return the command that runs the Zig compiler, which can also compile C.
+
+    The result is empty if Zig is not installed.
+    """
     if find_spec("ziglang") is not None:
         return [sys.executable, "-P", "-m", "ziglang"]
     zig = shutil.which("zig")

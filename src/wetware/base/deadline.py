@@ -15,7 +15,7 @@ POLL_INTERVAL_SECONDS: Final = 0.25
 
 
 class Deadline:
-    """A timeout that starts when it is created, and that can exclude some periods from the count.
+    """A timeout that starts when it is created. Some periods can be excluded from the elapsed time.
 
     Args:
         seconds: the limit.

@@ -30,7 +30,7 @@ def lock(file: IO[bytes] | int) -> bool:
 
 
 def lock_shared(file: IO[bytes] | int) -> bool:
-    """Like `lock`, but take a shared lock, which prevents only exclusive ones."""
+    """Like `lock`, but take a shared lock, which conflicts only with exclusive locks."""
     return _try_lock(file, shared=True)
 
 

@@ -29,7 +29,8 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
 
     Args:
         value: the data.
-        large_numbers: whether the reader supports `$int`, which commit `fc700e6` does not.
+        large_numbers: whether the reader supports the `$int` encoding of very large integers. Older readers,
+            such as wetware at commit `fc700e6`, do not support it.
 
     Raises:
         LocalError: the value is not plain data, contains itself, or has an integer that is too large for the
@@ -69,7 +70,7 @@ def _to_json_value(value: object) -> object:
 
 
 def _hex_encode_large_ints(packed: Any) -> Any:
-    """Return a copy of packed data in which very large integers are written in hexadecimal."""
+    """Return a copy of JSON-compatible data in which very large integers are written in hexadecimal."""
     if isinstance(packed, int):
         return {"$int": hex(packed)} if abs(packed) >= _HEX_THRESHOLD else packed
     if isinstance(packed, list):

@@ -52,7 +52,7 @@ class UnsafeDirectoryError(LocalError):
 
 
 def xdg_directory(environment: Mapping[str, str], variable: str) -> Path | None:
-    """Return the directory in a variable of the XDG Base Directory Specification.
+    """Return the directory that an XDG Base Directory environment variable specifies.
 
     A relative path is ignored, as the specification requires.
     """
@@ -104,7 +104,7 @@ def private_directory(path: Path, *, variable: str = "WW_CACHE", readable: bool 
 
 
 def in_private_volume(path: Path) -> bool:
-    """Return whether a path is in the directory that `WW_PRIVATE_VOLUME` names, or is that directory.
+    """Return whether a path is the directory given in `WW_PRIVATE_VOLUME`, or is inside it.
 
     See rule 4 in the module docstring.
 
@@ -184,7 +184,7 @@ def secret_path(directory: Path) -> Path:
 
 
 def directory_secret(directory: Path) -> bytes:
-    """Return the directory's 32-byte secret, creating it on first use. All processes get the same one."""
+    """Return the directory's 32-byte secret, creating it on first use. All processes get the same secret."""
     path = secret_path(directory)
     for _ in range(3):
         try:

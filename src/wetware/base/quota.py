@@ -22,7 +22,7 @@ class Quota:
 
     Args:
         limits: the limit of each kind.
-        within: the quota of the node, if this one is an account's.
+        within: the quota of the whole node, if this quota belongs to an account.
     """
 
     __slots__ = ("_limits", "_parent", "used")
@@ -73,7 +73,7 @@ class AccountQuotas(Generic[K]):
 
     Attributes:
         node: the usage of all accounts together.
-        accounts: the usage of each account that holds anything.
+        accounts: the usage of each account that currently uses any resource.
     """
 
     def __init__(self, of_node: Mapping[str, int], of_account: Mapping[str, int]) -> None:

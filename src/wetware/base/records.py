@@ -39,7 +39,7 @@ class _Factory:
 
 
 class _Fields:
-    """A lazily created `__dataclass_fields__`."""
+    """A descriptor that creates `__dataclass_fields__` on first access."""
 
     __slots__ = ("_made", "_owner")
 

@@ -27,11 +27,11 @@ _CO_COROUTINE: Final = 0x80
 
 
 def with_current_names(given: Mapping[str, T], former: Mapping[str, str]) -> dict[str, T]:
-    """Return a copy of `given` in which each former name is replaced by its current one.
+    """Return a copy of `given` in which each former key is renamed to its current name.
 
     Args:
         given: keyword arguments, or a table from a configuration file.
-        former: the current name for each former one.
+        former: a mapping from each former name to the current name.
 
     Raises:
         LocalError: both names of one setting are given.
@@ -48,7 +48,7 @@ def renamed_keywords(**former: str) -> Callable[[F], F]:
     The function's attribute `former_keywords` holds the names, for the compatibility tests.
 
     Args:
-        former: the current name for each former one, such as `tries="max_attempts"`.
+        former: a mapping from each former name to the current name, such as `tries="max_attempts"`.
     """
 
     def decorate(function: F) -> F:
@@ -70,7 +70,7 @@ def renamed_settings(**former: str) -> Callable[[type[T]], type[T]]:
     """Make a class accept former names of its fields, as arguments and as read-only attributes.
 
     Args:
-        former: the current name for each former one.
+        former: a mapping from each former name to the current name.
     """
 
     def decorate(kind: type[T]) -> type[T]:

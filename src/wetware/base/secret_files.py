@@ -94,7 +94,10 @@ def _link_if_absent(draft: Path, path: Path) -> bool:
 
 
 def load_or_create_secret(path: Path) -> bytes:
-    """Return the file's 32 random bytes, creating it if needed. Concurrent callers get the same bytes."""
+    """Return the 32 random bytes in a file, and create the file first if it does not exist.
+
+    Concurrent callers get the same bytes.
+    """
     with contextlib.suppress(FileNotFoundError):
         path.stat()
         return _read_secret(path)

@@ -15,7 +15,7 @@ class Stopwatch:
     """Measures the total time during which at least one `start` call is not yet matched by a `stop`.
 
     Attributes:
-        watchers: called when it starts or stops.
+        watchers: callbacks that are called when the stopwatch starts or stops.
     """
 
     __slots__ = ("_clock", "_holders", "_since", "_total_seconds", "watchers")

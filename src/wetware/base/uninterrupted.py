@@ -17,7 +17,7 @@ async def uninterrupted(work: Coroutine[Any, Any, _T], discard: Callable[[_T], o
     """Await `work` to completion. A cancellation takes effect only afterwards.
 
     Args:
-        work: the coroutine, which only the event loop's shutdown can cancel.
+        work: the coroutine to await. It is cancelled only if the event loop shuts down.
         discard: called with the coroutine's result if the caller was cancelled, and so never receives it.
     """
     task = asyncio.ensure_future(work)

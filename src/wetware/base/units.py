@@ -41,7 +41,7 @@ _LONGEST_DURATION = 100 * 365 * 86400.0
 
 
 def parse_size(text: str) -> int:
-    """Read a size and return bytes, rounded down.
+    """Parse a size, and return it as a number of bytes, rounded down.
 
     Raises:
         ValueError: the text is not a size; the message gives examples.
@@ -59,7 +59,7 @@ def parse_size(text: str) -> int:
 
 
 def parse_duration(text: str) -> float:
-    """Read a duration and return seconds.
+    """Parse a duration, and return it as a number of seconds.
 
     Raises:
         ValueError: the text is not a duration; the message gives examples.

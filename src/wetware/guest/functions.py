@@ -192,7 +192,7 @@ class _Function:
         return threads.are_running() and self._has_only_long_waits() and threads.end_idle_workers()
 
     def _has_only_long_waits(self) -> bool:
-        """Return whether the function waits only for answers, and for timers that are not due soon."""
+        """Return whether the durable function is waiting only for external answers or distant timers."""
         due = self._next_timer_time()
         return not (
             self.task.done()
@@ -216,7 +216,7 @@ class _Function:
         return not self._suspend_blockers
 
     def _next_timer_time(self) -> float | None:
-        """Return when the first timer expires, by the loop's clock, or None if there is no timer."""
+        """Return the event loop time at which the next timer expires, or None if there is no timer."""
         timers: list[asyncio.TimerHandle] = self._loop._scheduled  # type: ignore[attr-defined]  # noqa: SLF001 - asyncio has no public API for it
         return min(
             (timer.when() for timer in timers if not timer.cancelled() and timer is not self._report_timer),
@@ -243,7 +243,7 @@ def _thread_blockers() -> list[str]:
 
 
 def _lines(tasks: set[asyncio.Task[Any]]) -> list[str]:
-    """Return the source lines at which the tasks wait, oldest task first."""
+    """Return the source line at which each task is waiting, oldest task first."""
     found = (
         _line_of(task) for task in sorted(tasks, key=lambda task: (len(task.get_name()), task.get_name()))
     )
@@ -271,7 +271,7 @@ def _text_of(frame: FrameType) -> str:
 
 
 def _line_of(task: asyncio.Task[Any]) -> str:
-    """Return the innermost line of a task outside of asyncio and wetware."""
+    """Return the source line of a task's innermost frame that is not in asyncio or wetware."""
     inner: Any = task.get_coro()
     found: FrameType | None = None
     while inner is not None:
@@ -368,7 +368,7 @@ async def approve(
     question: object,
     timeout: float | str | timedelta | None = None,  # noqa: ASYNC109 - it is an outcome, not an error
 ) -> Approval:
-    """Ask a person for approval. Any answer other than yes is a refusal, and so is the timeout.
+    """Ask a person for approval. A timeout, or any answer other than yes, counts as a refusal.
 
     Args:
         who: the name or peer id of the account that may answer.

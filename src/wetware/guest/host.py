@@ -183,7 +183,10 @@ def code(path: str) -> bytes:
 
 
 def files() -> int:
-    """Return flags: `FILES` once the process has accessed any file, `FILES_OPEN` while one is open."""
+    """Return bit flags that describe the process's use of files.
+
+    `FILES` is set once the process has accessed any file. `FILES_OPEN` is set while a file is open.
+    """
     return _host.files()
 
 
@@ -231,7 +234,7 @@ def disown() -> None:
 
 
 def yield_turn() -> None:
-    """Let all other threads that can run go first."""
+    """Yield to all other runnable threads."""
     _threads.yield_turn()
 
 
@@ -251,5 +254,5 @@ def thread_count() -> int:
 
 
 def describe_threads(names: str) -> None:
-    """Tell the host the names of the running threads, which it lists if it must refuse a snapshot."""
+    """Send the host the names of the running threads, for its error message if it refuses a snapshot."""
     _threads.describe(names.encode(errors="replace").decode())

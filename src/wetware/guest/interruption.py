@@ -80,7 +80,7 @@ class Interruption:
             loop.add_reader(host.STDIN, self._cancel, loop)
 
     def unwatch(self, loop: asyncio.AbstractEventLoop) -> None:
-        """Stop watching, because the event loop has stopped."""
+        """Stop watching for interrupt requests, because the event loop has stopped."""
         self._task = None
         loop.remove_reader(host.STDIN)
         if self._retry_timer is not None:

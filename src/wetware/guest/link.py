@@ -119,7 +119,7 @@ class GuestLink(Link):
             super().flush()
 
     def send(self, pieces: list[Any]) -> None:
-        """Write immediately."""
+        """Write data to the host immediately."""
         if not self._shut:
             self.write(pieces[0] if len(pieces) == 1 else b"".join(pieces))
 

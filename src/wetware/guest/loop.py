@@ -257,7 +257,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._host.update_interest()
 
     def serve(self, requests: RequestStream) -> None:
-        """Start receiving requests and sending their responses."""
+        """Start receiving HTTP requests and sending their responses."""
         self._host.requests = requests
 
     def update_interest(self) -> None:
@@ -311,7 +311,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     # --- after resuming from a snapshot
     def invalidate_descriptors(self, descriptors: Collection[int]) -> None:
-        """Fail the transports and waiters of connections that did not survive the snapshot."""
+        """Report an error to the transports and waiting tasks of connections that a snapshot has lost."""
         waited_for = self._host.invalidate_descriptors(descriptors)
         transports: Any = self._transports  # type: ignore[attr-defined]  # private to asyncio
         for descriptor in descriptors:

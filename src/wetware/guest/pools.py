@@ -48,7 +48,10 @@ def _warn_once(stacklevel: int) -> None:
 
 
 def _set_handler_unless_worker(number: int, handler: object, /) -> object:
-    """Set a signal's handler. In a pool's worker, which receives no signals, only return the current one."""
+    """Set a signal's handler, unless the caller is a worker of a pool.
+
+    Pool workers receive no signals, so for them this function only returns the current handler.
+    """
     if hasattr(_this_thread, "is_worker"):
         return _signals.getsignal(number)
     return _set_signal_handler(number, handler)
@@ -86,7 +89,7 @@ def _call_pickled(content: bytes) -> Any:
 
 
 class ProcessPoolExecutor(ThreadPoolExecutor):
-    """`concurrent.futures.ProcessPoolExecutor` on threads."""
+    """A replacement for `concurrent.futures.ProcessPoolExecutor` that uses threads instead of processes."""
 
     BROKEN: type[Exception]  # raised after an initializer has failed; `runner/package_patches.py` sets it
 
@@ -238,7 +241,7 @@ class _Dispatcher:
     def put(self, job: tuple[Iterable[Any], Callable[[int], object] | None]) -> None:
         """Queue a job.
 
-        A job is a pair of the calls to run and a callback that receives the number of calls.
+        A job is a pair: the calls to run, and a callback that receives the number of calls.
         """
         self._feeder.submit(lambda _failure: self._feed(*job))
 
@@ -285,7 +288,7 @@ class _Dispatcher:
         self._feeder.close(discard=discard)
 
     def join(self) -> None:
-        """Wait until the work is done, unless it was discarded."""
+        """Wait until all queued calls have finished, unless they were discarded."""
         if not self._workers.is_terminated:
             self._feeder.join()
             self._workers.join()

@@ -56,7 +56,8 @@ class ChildSpec(SpawnSpec, total=False):
 
     Attributes:
         cid: The CID of a program that the host already has, instead of its bytes.
-        link: Whether to link the child to this process before it starts, so that either's end ends both.
+        link: Whether to link the child to this process before it starts, so that when either process ends,
+            the other ends too.
     """
 
     cid: bytes | None
@@ -173,7 +174,10 @@ class Host:
 
     # --- what this program offers ---
     async def provide(self, capability: Client | Server | None) -> None:
-        """Offer a capability that others get through `Process.capability`. Pass None to withdraw it."""
+        """Offer a capability to other processes, which obtain it through `Process.capability`.
+
+        Pass None to withdraw the capability.
+        """
         self._offers = True
         await self._init.provide(capability=capability)
 

@@ -102,7 +102,10 @@ def record_open_resources() -> Collection[str]:
 
 
 def restore_resources(loop: GuestLoop | None) -> None:
-    """Reopen the resources that were open at the snapshot. Any that cannot be reopened fail when used."""
+    """Reopen the resources that were open when the snapshot was taken.
+
+    A resource that cannot be reopened raises an error when it is used.
+    """
     host.disown()
     forget_host("this session was resumed in another process")
     os_functions.restore_umask()
@@ -119,7 +122,7 @@ def restore_resources(loop: GuestLoop | None) -> None:
 
 
 def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
-    """Reopen files with their former descriptors, and reserve the free numbers between them.
+    """Reopen files under their former descriptor numbers, and reserve the unused numbers in between.
 
     Returns:
         The reserved numbers, and the files that could not be reopened.
@@ -186,7 +189,7 @@ def _inode_of(path: Any) -> int | None:
 
 # --- resources that cannot be restored
 class _LostFile(io.RawIOBase):
-    """A raw file that raises on use, in place of one that could not be restored."""
+    """A placeholder for a raw file that could not be restored. Using it raises an error."""
 
     def __init__(self, name: str) -> None:
         self.name = name

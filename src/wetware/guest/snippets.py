@@ -139,7 +139,7 @@ class _SnippetRunner:
         return {}
 
     def _evaluate(self, codes: list[CodeType], names: dict[str, Any]) -> Any:
-        """Run a snippet's parts, and return the last one's value.
+        """Run a snippet's code objects in order, and return the value of the last one.
 
         Context variables, including `decimal` contexts, persist between snippets.
         """
@@ -333,7 +333,7 @@ def _safe_repr(value: object) -> str:
 
 
 def _compile(source: str, name: str) -> list[CodeType]:
-    """Compile a snippet into code objects, of which the last evaluates the snippet's final expression.
+    """Compile a snippet into code objects. The last one evaluates the snippet's final expression.
 
     If the snippet cannot be split, the single code object stores the expression's value in the variable named
     by `_VALUE`.

@@ -120,7 +120,9 @@ def prepare_snapshot() -> None:
 
 
 def _idle_pools() -> dict[threading.Thread, Any]:
-    """Map each thread except the main thread to its pool if it is an idle worker, or else to None.
+    """Return a mapping from each thread, except the main thread, to its pool.
+
+    The value is None if the thread is not an idle pool worker.
 
     Each returned pool has an `end_workers` method.
     """

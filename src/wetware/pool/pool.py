@@ -80,7 +80,7 @@ class Nodes(Protocol):
         """Return the `Node` or `RemoteNode` with this peer id."""
 
     def starting(self, peer: str) -> AbstractContextManager[None]:
-        """Count a process toward a node's load for the duration of the block."""
+        """Include a starting process in a node's load for the duration of the `with` block."""
 
     async def starter(
         self, program: Any, where: Sequence[Condition | str], spec: dict[str, Any]
@@ -148,14 +148,15 @@ class Pool:
         Args:
             source: as for `Node.run`.
             max_attempts: the maximum number of attempts. The run is retried on another node if its node
-                stops, dies or freezes. Effects of a lost attempt remain, so the run must be idempotent.
+                stops, dies or freezes. The side effects of an interrupted attempt are not undone, so the run
+                must be idempotent.
             on_wait: called with the run's queue position, starting at 1, while all nodes are busy.
             **spec: as for `Node.run`. `on_output` receives the output of every attempt.
 
         Raises:
             NodeLostError: the node of the last attempt was lost.
             NoNodeError: no node meets the conditions of the pool.
-            LimitError: no node has capacity for the run, even without any of this pool's other runs.
+            LimitError: no node has capacity for the run, even when this pool is running nothing else.
             BrokenError: no node can be reached.
             WetwareError: as `Node.run`.
         """
@@ -213,7 +214,7 @@ class Pool:
         Args:
             source: Python source, which receives the item in the variable `item`; or a plain function, which
                 is called with the item. Only the function's source is sent, not the rest of its module.
-            items: the items, which are plain data, within the limits of `values`.
+            items: the items. Each must be plain data, with the same limits as the `values` argument of `run`.
             concurrency: the maximum number of items that are running, or finished and not yet consumed.
             ordered: whether to yield results in item order rather than as they complete. `Result.item`
                 identifies a result's item.
@@ -255,18 +256,18 @@ class Pool:
 
         Args:
             program: a program that answers HTTP requests: a file, a directory or bytes.
-            address: the local `HOST:PORT` at which it is reachable; port 0 picks a free port.
-            at: the address that it listens on at its node, which must grant it (`ww start --serve`); or a
-                `Serve`.
+            address: the local `HOST:PORT` at which the application is reachable; port 0 picks a free port.
+            at: the address on which the application listens on its own node, or a `Serve` object. The node
+                must allow that address (`ww start --serve`).
             replicas: the number of processes that serve at the same time, on distinct nodes if possible.
-            on_output: called with their output, as text.
+            on_output: called with the output of the replicas, as text.
             **spec: the program's arguments and grants, as for `spawn`.
 
         Returns the site, once the program is ready. Its `address` stays valid until it is closed.
 
         Raises:
-            RemoteError: the program cannot start; or no address is granted.
-            LocalError: the address is not this machine's, or is in use; an invalid argument.
+            RemoteError: the program cannot start, or the node allows no address to listen on.
+            LocalError: the address does not belong to this machine or is in use, or an argument is invalid.
             BrokenError: no node can be reached.
         """
         from wetware.pool.site import PoolSite
@@ -284,7 +285,7 @@ class Pool:
             self._waiters[order.run].deliver(order)
 
     def _start_polling(self) -> None:
-        """Start polling the node list, unless that is already running."""
+        """Start polling the list of nodes, unless polling is already in progress."""
         if self._poll_task is None or self._poll_task.done():
             self._poll_task = asyncio.create_task(self._poll(), name="look at the nodes of a pool")
 

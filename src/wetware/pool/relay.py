@@ -66,7 +66,7 @@ async def listening(
 
 
 class SocketStream:
-    """A connection over a socket of this machine."""
+    """A connection that uses a local socket."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer

@@ -189,7 +189,7 @@ class PoolSite:
 
 
 class _CountedStream:
-    """A connection that is counted against its replica while it is open."""
+    """A connection that is included in its replica's connection count until the connection is closed."""
 
     def __init__(self, stream: Stream, counts: Counter[Any], process: Any) -> None:
         self._stream, self._counts, self._process = stream, counts, process

@@ -212,7 +212,7 @@ class Interpreter:
     def ended(self) -> ExitReason | None:
         """The exit reason, or None while the interpreter runs.
 
-        If this object killed the process, the exit reason says why it did so.
+        If this object killed the process, the exit reason says why.
         """
         if not self._tasks or not self._tasks[2].done():
             return None
@@ -283,12 +283,13 @@ class Interpreter:
 
         Args:
             replicas: The number of nodes that store the session before this returns.
-            expires: The time after which it is removed: seconds, or text such as "30d". By default, never.
+            expires: The time after which the saved session is removed: seconds, or text such as "30d". By
+                default, never.
 
         Raises:
             ClosedError: The interpreter has ended.
             LimitError: The node's blob store is full.
-            BrokenError: Too few nodes could store it. The replicas that were made remain.
+            BrokenError: Too few nodes could store the session. The replicas that were made remain.
         """
         if replicas < 1:
             raise LocalError(f"replicas must be at least 1, not {replicas}")
@@ -408,9 +409,9 @@ class Interpreter:
     async def _wait_for_reply(self, *, checked: bool) -> dict[str, Any] | None:
         """Wait for the snippet's reply.
 
-        Return None if the process ended without a reply, or wrote too much output. With `checked`, the
-        snippet's output limit applies. Otherwise only a higher limit applies, which protects the host's
-        memory.
+        Return None if the process ended without a reply, or wrote too much output. If `checked` is true, the
+        snippet's output limit applies. Otherwise a higher limit applies, whose only purpose is to protect the
+        host's memory.
         """
         while True:
             self._changed.clear()

@@ -77,7 +77,8 @@ class RunSpec(TypedDict, total=False):
             variables in the snippet, whose calls must be awaited; a class is instantiated for each run. Cap'n
             Proto clients and servers are added to the process's session.
         packages: The packages that the snippet may import besides the standard library: requirements such as
-            "jinja2>=3", and directories of wheels as `Path`. If a directory is given, the index is not used.
+            "jinja2>=3", and directories of wheels as `Path`. If a directory is given, the package index
+            (PyPI) is not used.
         imports: Modules to preload, from the standard library or `packages`. They are imported once, by the
             first run or by `Node.prepare`, in a process without capabilities.
         limits: The limits on time, memory and output: `Limits`, or a mapping with the same keys.
@@ -218,7 +219,7 @@ async def _start_snippet(
 
 
 def _add_compression(source: str, options: dict[str, Any]) -> None:
-    """Add the modules behind `bz2` and `lzma` to the packages, if the snippet seems to need them."""
+    """Add the native modules that implement `bz2` and `lzma`, if the snippet seems to need them."""
     packages, files = options.get("packages") or (), options.get("files")
     names = " ".join(map(str, files)) if isinstance(files, dict) else ""
     # A single string or path is an error, which `program_with` reports.

@@ -61,7 +61,7 @@ class TracedCalls:
             options["capabilities"] = wrapped
 
     def enter(self, span: Span) -> None:
-        """Make a span the parent of the following calls."""
+        """Make a tracing span the parent of the spans of all subsequent calls."""
         self.parent, self._count = set_span_in_context(span), 0
 
     def leave(self, span: Span) -> None:
@@ -75,7 +75,7 @@ class TracedCalls:
             self._open.popitem()[1].end()
 
     def admit(self) -> bool:
-        """Count a call, and return whether it gets a span."""
+        """Count a call, and return whether a tracing span should be created for it."""
         self._count += 1
         return self._count <= MAX_CALL_SPANS
 
@@ -97,9 +97,12 @@ class TracedCalls:
 
 
 class _TracedObject(HostObject_Server):
-    """Calls a host function with the call's span active, so that the function's spans become children.
+    """A wrapper that activates a call's tracing span while the host function runs.
 
-    A membrane cannot activate the span, because it forwards the call later, in another context.
+    Spans that the function creates thus become children of the call's span.
+
+    A membrane (a proxy that intercepts capability calls) cannot activate the span, because it forwards the
+    call later, in another context.
     """
 
     __slots__ = ("_calls", "_name", "_target")

@@ -44,7 +44,7 @@ def is_enabled() -> bool:
 
 
 def set_error(span: Span, error_type: str, description: str = "") -> None:
-    """Mark a span as failed. `error_type` must have few distinct values."""
+    """Mark a span as failed. `error_type` must come from a small set of values (low cardinality)."""
     from opentelemetry.trace import StatusCode
 
     span.set_attribute("error.type", error_type)

@@ -65,7 +65,7 @@ class Addresses(Addresses_Server):
             site.released()
 
     def _check_not_revoked(self, site: SiteFacade | None = None) -> None:
-        """Raise `FailedError` if this capability was revoked, after releasing any newly reserved `site`."""
+        """If this capability was revoked, release the newly reserved `site` and raise `FailedError`."""
         if self._revoked:
             if site is not None:
                 site.released()
@@ -97,7 +97,10 @@ class Addresses(Addresses_Server):
 
 
 class SiteFacade(Site_Server):
-    """The capability for a reserved address, and later for the application that listens on it."""
+    """The capability for a reserved address.
+
+    Once an application listens on the address, the capability also represents that application.
+    """
 
     __slots__ = ("_address", "_leader", "_reserved")
 

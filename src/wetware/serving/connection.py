@@ -346,7 +346,7 @@ class HttpConnection:
             self.transport.write(content)
 
     def on_response_done(self, request: HttpRequest) -> None:
-        """Continue with the next request, now that this one's response is completely written."""
+        """Continue with the next request, now that the current response is completely written."""
         if not request.answer.keep:
             self.close_when_done()
             return

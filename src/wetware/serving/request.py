@@ -192,7 +192,7 @@ class HttpRequest:
         self.worker, self.body, self._unacknowledged = None, b"", 0
 
     def push(self) -> None:
-        """Forward the body data that has arrived since the last call to the worker process."""
+        """Send the worker process any body data that has arrived since this method was last called."""
         if self.worker is not None and (self.body or self.complete):
             body, self.body = self.body, b""
             self._unacknowledged += len(body)

@@ -29,7 +29,8 @@ class Serve:
         address: `HOST:PORT`; port 0 picks a free port.
         app: The ASGI application: `NAME` in the program's main module, or `MODULE:NAME`.
         processes: The number of processes that run the program.
-        fresh: Whether each request gets a new process. `processes` of them are kept ready.
+        fresh: Whether each request gets a new process. In that case, `processes` is the number of new
+            processes that are kept ready.
         certificate: The PEM certificate chain for `https`. Without it, the application serves `http`.
         key: The certificate's private key, in PEM form.
         body: The maximum size of a request body, in bytes.
@@ -93,7 +94,7 @@ class Serve:
 
     @property
     def place(self) -> Address:
-        """The parsed address."""
+        """The listening address, parsed into host and port."""
         return parse_address(self.address)
 
     @property

@@ -84,10 +84,11 @@ class Site:
         date: The current `date` header line.
         draining: Whether the site refuses new requests.
         connections: The client connections.
-        workers: The request workers, each with its process.
-        relayed: Connections that the node opened to the site on behalf of remote clients, which may still be
-            reading.
-        over: Resolves to the application's exit code once the site is drained, or no process could start.
+        workers: The workers that handle requests, each with its process.
+        relayed: Connections that the node opened to the site on behalf of remote clients. Those clients may
+            still be reading.
+        over: A future that resolves to the application's exit code, either when the site has been drained or
+            when no process could be started.
     """
 
     def __init__(
@@ -201,7 +202,10 @@ class Site:
         self._finish(0)
 
     async def _stop_listening(self) -> None:
-        """Accept the connections in the backlog, which the kernel would reset, and close the sockets."""
+        """Accept the connections in the listen backlog, and then close the listening sockets.
+
+        Otherwise the kernel would reset those connections.
+        """
         loop, waiting = asyncio.get_running_loop(), []
         for sock in self._sockets:
             if sock.fileno() >= 0:

@@ -55,7 +55,7 @@ class ReservedAddress:
         settings: The application's settings.
         sockets: The listening sockets.
         tls: The TLS context for `https`; None for `http`.
-        leader: The leader's program.
+        leader: The program of the leader, the process that represents the whole application.
     """
 
     def __init__(
@@ -144,7 +144,10 @@ class Sites:
         return leader
 
     async def _supervise(self, site: Site, leader: Process) -> None:
-        """Close the site when its leader ends, and end the leader when the site finishes."""
+        """Close the site when its leader ends, and end the leader when the site finishes.
+
+        The leader is the process that represents the whole application.
+        """
         ending = asyncio.ensure_future(leader.monitor())
         try:
             await site.open()

@@ -83,7 +83,8 @@ class WebSocket:
 
     Args:
         connection: the client's connection.
-        fields: the fields of the process's record: path, raw path, query, version, headers, client, server.
+        fields: the fields of the message that passes the WebSocket to the worker process: path, raw path,
+            query, version, headers, client, server.
     """
 
     __slots__ = (
@@ -273,7 +274,7 @@ class WebSocket:
         return True
 
     def _close_with(self, code: int) -> None:
-        """Close the WebSocket on the node's initiative, and report the code to the application."""
+        """Close the WebSocket from the node's side, and report the close code to the application."""
         if self.open:
             self._notify_closed(code)
             self._send_close(code)

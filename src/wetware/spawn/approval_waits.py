@@ -25,7 +25,9 @@ APPROVAL_NOTIFIER_NAME: Final = "ww.asking"
 
 
 def approval_notifier_for(capabilities: Iterable[object]) -> dict[str, Asking_Server]:
-    """Return a capability, by name, that tells a remote node when calls are waiting for approval.
+    """Create a capability that tells a remote node when calls are waiting for approval.
+
+    The result maps the capability's name to the capability.
 
     Return {} if none of `capabilities` is behind a leash (a policy-enforcing proxy) that requires approval.
     """
@@ -55,7 +57,7 @@ class _ApprovalWaitNotifier(Asking_Server):
 
 
 async def track_approval_waits(asking: Asking, watch: Stopwatch) -> None:
-    """Keep `watch` running whenever the remote spawner reports that it is waiting for approval.
+    """Run the stopwatch `watch` whenever the remote spawner reports that it is waiting for approval.
 
     Return when the connection to the spawner fails.
     """

@@ -17,7 +17,7 @@ _SINCE_REVISION_1: Final = frozenset({"store", "jobs", "secrets", "questions"})
 
 
 def reject_old_node(session: Session, name: str) -> None:
-    """Raise `LocalError` if a session lacks the capability `name` because its node's version is too old."""
+    """Raise `LocalError` if a session lacks the capability `name` because the node is too old."""
     # The sessions of guests never have a revision, however new their node is.
     if sys.platform == "wasi" or not session.local.peer:
         return

@@ -137,7 +137,7 @@ class ProcessHandle:
 
     Args:
         process: The process's capability.
-        ask: Awaits responses that the node should be able to give immediately.
+        ask: The function that awaits the response to a call that the node should answer immediately.
 
     Attributes:
         client: The process's capability, which can be passed on.
@@ -195,7 +195,7 @@ class ProcessHandle:
     async def log(
         self, *, stderr: bool = False, offset: int = 0, wait: bool = False
     ) -> tuple[int, bytes, bool]:
-        """Read the output that the node retains, from `offset` on, without consuming it.
+        """Read the output that the node retains, starting at `offset`, without consuming it.
 
         See `Capture.peek`.
 

@@ -38,13 +38,14 @@ class ProcessInfo:
         state: starting, runnable, running, waiting, paused, ending or exited.
         created: The Unix time of the spawn.
         cpu: The CPU time used, in seconds.
-        memory: The memory size in bytes, as of the last host call while the process runs. For a component
-            whose memories cannot be inspected, their initial size.
+        memory: The memory size in bytes. For a running process, this is the size at its last host call. For a
+            component whose memories cannot be inspected, this is their initial size.
         output: The number of bytes written to stdout and stderr.
-        reason: The exit reason, already set while the process is ending; None before that.
+        reason: The exit reason. It is None until the process starts to end.
         node: The peer id of the process's node if the snapshot came from another node, otherwise empty.
         usage: The resources used by the process and its descendants; None in listings. If it is set, `cpu`
-            and `memory` of a web application cover all its processes, which a listing shows separately.
+            and `memory` of a web application cover all of the application's processes. A listing shows those
+            processes separately.
     """
 
     pid: int

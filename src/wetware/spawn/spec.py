@@ -37,19 +37,20 @@ class SpawnSpec(TypedDict, total=False):
         name: Argument 0; by default the file's name, or the program's CID.
         env: The complete environment of the process.
         dirs: The directories that the process may use: a sequence, or a mapping keyed by guest path. A local
-            directory is a `Dir`, or in a mapping a `Path` (read-only); its content is uploaded if the process
-            runs on another node. On another node, and for a guest's child, a mapping may also hold a volume
-            or the name of a granted volume.
-        limits: `Limits`, or a mapping with the same keys. They never exceed the spawner's.
+            directory is given as a `Dir`. In a mapping, it may also be a `Path`, which grants read-only
+            access. The content of a local directory is uploaded if the process runs on another node. On
+            another node, and for a guest's child, a mapping may also hold a volume or the name of a granted
+            volume.
+        limits: `Limits`, or a mapping with the same keys. The limits are capped at the spawner's own limits.
         stdin: "closed", "pipe" (to write to it), "inherit" (local processes only), or the whole input as
             bytes.
         stdout: "capture" (retains the last megabyte of unread output), "pipe" (loses nothing: the process
             waits for the reader), "inherit" (the spawner's), "null", or for a local process the path of a
             file to write.
-        stderr: The same choices, for standard error.
+        stderr: The destination of standard error, with the same choices as `stdout`.
         executor: Whether to grant an executor, with which the process can spawn children and see its
             descendants. With "all", it sees the same processes as the spawner.
-        cap_store: The capability store to grant; True for the spawner's.
+        cap_store: The capability store to grant; True grants the spawner's own store.
         capabilities: Further capabilities to grant, by name: Python functions, objects and classes (see
             `exported`), Cap'n Proto clients and servers, and objects that wrap a client, such as a process or
             a channel.

@@ -36,7 +36,7 @@ class OutputWatcher(Protocol):
     lock: threading.Lock
 
     def start_watching(self, output: BufferedGuestOutput) -> None:
-        """Start watching, because the process may buffer output from now on."""
+        """Start watching the output buffer, because the process may write to it from now on."""
 
 
 class BufferedGuestOutput:
@@ -47,7 +47,8 @@ class BufferedGuestOutput:
     Args:
         caller: The process.
         address: The address of that memory, which never moves.
-        watch: Flushes the buffer while the process runs; None for a process with time slices.
+        watch: The watcher that flushes the buffer while the process runs. None if the process is preempted at
+            the end of each time slice.
 
     Attributes:
         lost: The error of a failed write that has not been reported to the guest, or None.
@@ -87,7 +88,7 @@ class BufferedGuestOutput:
                 self._watch.start_watching(self)
 
     def stop(self) -> None:
-        """Flush and stop buffering, because the guest is making another host call."""
+        """Flush the buffer and stop buffering, because the guest is making another host call."""
         self.flush()
         self.disable_buffering()
 

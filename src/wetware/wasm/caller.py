@@ -47,24 +47,25 @@ class Caller(Waker, Protocol):
         program: The program that the process runs.
         cpu_ns: The CPU time charged to the process, in nanoseconds.
         inputs, outputs: The process's streams, by descriptor.
-        streams: How many of the lowest descriptors are initially streams.
-        deferred_channel: The channel that `open_channel` connects, and whether it is behind a listener.
+        streams: The number of descriptors, counted from 0, that refer to streams when the process starts.
+        deferred_channel: The channel that `open_channel` connects, and whether the guest must accept that
+            channel from a listening socket.
         nonblocking: The descriptors that return EAGAIN instead of waiting.
         output_used: The number of bytes that the process has printed.
         ending: The exit reason if the process has been asked to end, otherwise None.
         yield_now: Whether the time slice ends with this host call.
         waiting_for: The events that the pending host call waits for, with relative times made absolute.
         clock_base: The origin of the guest's monotonic clock, as a `time.monotonic_ns` value.
-        gathered: The guest-side output buffer; None if the guest does not use one, or not yet.
+        gathered: The guest-side output buffer; None while the guest does not use such a buffer.
         limits: The process's limits.
         wasi: The arguments, environment and directories; None if the program imports no function for them.
         network: The network that the guest's sockets reach.
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
         handles: A component's resource table.
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
-        keep: The program's per-process state: linkers, or a call's arguments.
+        keep: State that the program stores for this process, such as linkers or a call's arguments.
         for_host: Whether memory that the engine allocates now belongs to the host, and so is not counted.
-        memory_bytes, max_memory: The total size of its memories, and the limit on that, in bytes.
+        memory_bytes, max_memory: The total size of the process's memories and the maximum size, in bytes.
     """
 
     block: int
@@ -110,7 +111,7 @@ class Caller(Waker, Protocol):
         """Return whether a descriptor is a stream, rather than a file or directory."""
 
     def open_channel(self, descriptor: int) -> bool:
-        """Connect the deferred channel if `descriptor` refers to it. Return True if it did."""
+        """If `descriptor` refers to the deferred channel, connect that channel and return True."""
 
     def mark_pending(self) -> None:
         """Mark the host call that was just recorded as pending."""
@@ -151,7 +152,7 @@ class Guest(Caller, Protocol):
         context: The store's context, for wasmtime calls.
         future: The call that is being polled; 0 while the process is idle between calls.
         refused_memory: Whether a request for more memory was refused.
-        stacks: Its native stacks, if they are large enough to be counted.
+        stacks: The process's native stacks, if they are large enough to be counted.
         application: The application to serve (`guest/runner/guest.wit`); empty for an ordinary run.
     """
 

@@ -380,7 +380,7 @@ def take_trap(trap: int) -> tuple[int | None, str]:
 def check(error: int) -> None:
     """Raise `InternalError` if a wasmtime call returned an error.
 
-    Use it for calls that guests cannot make fail.
+    Use this function only for calls whose failure cannot be caused by a guest.
     """
     if error:
         raise InternalError(f"wasmtime: {take_error(error)}")

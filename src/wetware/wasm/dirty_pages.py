@@ -95,7 +95,7 @@ class DirtyPageScanner:
             start = found[1]
 
     def changed(self, start: int, size: int) -> int:
-        """Return the number of bytes of a mapping that differ from its file, or 0 if that is unknown."""
+        """Return how many bytes of a memory mapping differ from the mapped file, or 0 if unknown."""
         try:
             with self._lock:
                 entries = os.pread(self._open().descriptor, size // PAGE * 8, start // PAGE * 8)

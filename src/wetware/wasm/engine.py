@@ -77,7 +77,7 @@ MAX_DEFERRED_STORES: Final = 4
 
 
 class InvalidModuleError(LocalError):
-    """The engine rejected a module. The message is a one-line summary of the engine's own."""
+    """The engine rejected a module. The message is a one-line summary of the engine's error message."""
 
 
 def configuration(*, worker: bool = False, command: bool = False) -> str:
@@ -89,7 +89,7 @@ def configuration(*, worker: bool = False, command: bool = False) -> str:
 
 
 def target() -> str:
-    """Describe this machine's OS and CPU features. The engine checks them again when it loads code."""
+    """Describe this machine's OS and CPU features. The engine checks both again when it loads native code."""
     with contextlib.suppress(OSError):
         for line in Path("/proc/cpuinfo").read_text(encoding="ascii", errors="replace").splitlines():
             if line.startswith(("flags", "Features")):
@@ -146,12 +146,12 @@ class Engine:
 
     Args:
         interpreted: Whether to interpret programs (wasmtime's Pulley), as on a platform without a compiler
-            backend. They run ten times slower, but otherwise behave the same.
+            backend. Interpreted programs run ten times slower, but otherwise behave the same.
         portable: Whether to compile for Linux on nearly any CPU of this architecture (`PROCESSOR_FEATURES`).
         worker: Whether to use the `WORKER` configuration.
         command: Whether to use the `COMMAND` configuration.
-        memories: The allocator of image-backed memories for Python interpreters (`image_memory.py`), which
-            also get a larger stack. None for zero-initialized memories.
+        memories: The allocator of image-backed memories for Python interpreters (`image_memory.py`). These
+            interpreters also get a larger stack. None for zero-initialized memories.
         threads: Whether the engine may start threads for compilation.
 
     Attributes:
@@ -215,7 +215,7 @@ class Engine:
     def with_memories(self, memories: Memories, *, command: bool = False) -> Engine:
         """Create a companion engine that has its own memory allocator.
 
-        The companion's epoch advances with this engine's, and both close together. If this is a worker
+        The epochs of both engines advance together, and both engines are closed together. If this is a worker
         engine, so is the companion. Otherwise `command` selects the companion's configuration.
         """
         other = Engine(
@@ -271,7 +271,10 @@ class Engine:
     def _map_or_copy(
         self, path: str | os.PathLike[str], map_: Callable[..., int], copy: Callable[..., int]
     ) -> int:
-        """Map native code from a file, or copy it if that fails, for example on a `noexec` file system."""
+        """Memory-map native code from a file.
+
+        If mapping fails, for example on a `noexec` file system, copy the code instead.
+        """
         out = ctypes.c_size_t()
         error = map_(self.address, os.fsencode(path), ctypes.addressof(out))
         if error:
@@ -285,7 +288,7 @@ class Engine:
     def defer_store_deletion(self, store: int, held: object) -> None:
         """Defer the deletion of a wasmtime store until `reclaim` is called.
 
-        `held` is an object that the store refers to. It is kept alive until the store is deleted.
+        `held` is an object that the store refers to. That object is kept alive until the store is deleted.
         """
         self._deferred_stores.append((store, held))
         if len(self._deferred_stores) > MAX_DEFERRED_STORES:
@@ -343,12 +346,12 @@ def compile_for_worker(wasm: bytes) -> bytes:
 
 
 def compile_for_interpreting_worker(wasm: bytes) -> bytes:
-    """Like `compile_for_cache`, for a worker's interpreting engine."""
+    """Like `compile_for_cache`, for a worker's engine that interprets programs."""
     return compile_for_cache(wasm, interpreted=True, worker=True)
 
 
 def compile_for_command(wasm: bytes) -> bytes:
-    """Like `compile_for_cache`, for a command's engine."""
+    """Like `compile_for_cache`, for an engine with the `COMMAND` configuration."""
     return compile_for_cache(wasm, command=True)
 
 

@@ -100,7 +100,7 @@ class FiberScheduler(Protocol):
         """Make a waiting fiber runnable. Thread-safe."""
 
     def charge_growth(self, fiber: Fiber) -> Limit | None:
-        """Charge a fiber's memory growth to its node. Return the limit that it would exceed, if any."""
+        """Charge a fiber's memory growth to its node. Return the limit that would be exceeded, if any."""
 
 
 class Fiber:
@@ -114,7 +114,8 @@ class Fiber:
         stdout: The output for descriptor 1.
         stderr: The output for descriptor 2.
         wasi: The arguments, environment and directories; None if the program imports no function for them.
-        owner: The process that the fiber belongs to, opaque here; None for a prestarted fiber.
+        owner: The process that the fiber belongs to, which this class never inspects; None for a prestarted
+            fiber.
     """
 
     __slots__ = (
@@ -229,7 +230,7 @@ class Fiber:
             self.open_channel(abi.CHANNEL)
 
     def open_channel(self, descriptor: int) -> bool:
-        """Connect the deferred channel if `descriptor` refers to it. Return True if it did."""
+        """If `descriptor` refers to the deferred channel, connect that channel and return True."""
         if descriptor != abi.CHANNEL or self.deferred_channel is None:
             return False
         (channel, listening), self.deferred_channel = self.deferred_channel, None
@@ -335,7 +336,7 @@ class Fiber:
             output.suspend()
 
     def take_response_count(self) -> int:
-        """Return how many times the guest has read all pending input from the host since the last call."""
+        """Return how often the guest has emptied its input buffer since this method was last called."""
         if self._reader is None:
             return 0
         emptied, self._emptied = self._emptied, self._reader.emptied
@@ -432,7 +433,7 @@ class Fiber:
                 self.over = self.stacks.charge(self) or self.over
 
     def finish_future(self) -> ExitReason | None:
-        """Delete the finished future. Return its trap or error as an exit reason, if it failed."""
+        """Delete the finished future. If it failed, return its trap or error as an exit reason."""
         capi.call_future_delete(self.future)
         self.future = 0
         trap, error = struct.unpack_from("<QQ", self._native, _TRAP_OFFSET)
@@ -463,7 +464,7 @@ class Fiber:
         return capi.func_call_async(self.context, function, 0, 0, 0, 0, block + _TRAP_OFFSET, block + _ERROR)
 
     def _export(self, instance: int | None, name: bytes) -> int:
-        """Look up an export, and store its handle in the native block. Return its kind, or -1."""
+        """Look up an export, and store its handle in the native block. Return the export's kind, or -1."""
         block = self.block
         at = instance or block + _INSTANCE
         found = capi.instance_export_get(self.context, at, name, len(name), block + _EXTERN_OFFSET)
@@ -539,7 +540,7 @@ class Fiber:
         return None if self.owner is None else self._scheduler.charge_growth(self)
 
     def _exit_reason_from_limit(self, reason: Trapped | Exited) -> ExitReason:
-        """Return the limit that caused an abnormal exit by refusing a request, or else `reason`."""
+        """If the process failed because a limit denied its request, return that limit, else `reason`."""
         for instance, export, which in self.program.refusals(self):
             if self._export(instance, export) == capi.EXTERN_GLOBAL:
                 capi.global_get(self.context, self.block + _EXTERN_OFFSET + 8, self.block + _VALUE)

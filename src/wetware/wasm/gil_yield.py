@@ -74,7 +74,10 @@ class GilYield:
         self.handle: TimerHandle | None = None
 
     def begin(self) -> None:
-        """Start monitoring the loop, because a runner thread has work. It stops when all runners are idle."""
+        """Start monitoring the loop, because a runner thread has work.
+
+        Monitoring stops when all runner threads are idle.
+        """
         if not self._watching:
             self._watching = True
             self._schedule_check(self._busy_check_seconds)

@@ -232,7 +232,7 @@ class _CopyBatch:
     MAX_COUNT = 1024
 
     def __init__(self, copies: list[tuple[int, int, int]]) -> None:
-        """Take the (target, source, size) of each copy."""
+        """Create the batch from one (target, source, size) tuple for each copy operation."""
         self.copies = copies
         self.size = sum(size for _, _, size in copies)
         count = 2 * len(copies)
@@ -295,10 +295,12 @@ class ImageMemories(Memories):
     memory_of = _memory_of
 
     def share(self, fiber: Any, size: int, address_space: int) -> _Memory | None:
-        """Return the process's memory if a thread's store is requesting it, or else None (`Memories.share`).
+        """Return the process's memory if the request comes from the wasmtime store of one of its threads.
 
-        Raises `OSError` if the request is as large as an interpreter's memory, but may not use the shared
-        memory.
+        Otherwise return None. See `Memories.share`.
+
+        Raises `OSError` if the requested memory is as large as an interpreter's memory, but the requester is
+        not allowed to use the shared memory.
         """
         if not is_guest_memory(size):
             return None
@@ -314,16 +316,18 @@ class ImageMemories(Memories):
         return 0 if memory is None else memory.address
 
     def copy(self, fiber: object) -> MemoryCopy:
-        """Copy a fiber's memory while it is between two calls. Raises `OSError`."""
+        """Copy the memory of a fiber that is idle between two calls. Raises `OSError`."""
         _stop_output_buffering(fiber)
         memory = self._memory_of(fiber)
         assert memory is not None
         return MemoryCopy(memory)
 
     def write_changes(self, fiber: object, file: int) -> tuple[int, list[tuple[int, int]]]:
-        """Write the pages in which a fiber's memory differs from its image to a file, back to back.
+        """Write a fiber's changed pages to a file, one directly after another.
 
-        Returns the memory's size, and the (start, size) of each run of pages. Raises `OSError`.
+        A page counts as changed if it differs from the image that the memory started from.
+
+        Returns the memory's size, and the (start, size) of each contiguous range of pages. Raises `OSError`.
         """
         _stop_output_buffering(fiber)
         memory = self._memory_of(fiber)
@@ -364,7 +368,7 @@ class ImageMemories(Memories):
             memory.unmap()
 
     def write(self, fiber: object, path: Path) -> None:
-        """Atomically write a fiber's whole memory to a file, while it is between two calls.
+        """Atomically write the whole memory of a fiber to a file. The fiber must be idle between two calls.
 
         Raises `OSError`.
         """
@@ -381,7 +385,7 @@ class ImageMemories(Memories):
             scratch.unlink(missing_ok=True)
 
     def unmodified_bytes(self, fiber: object) -> int:
-        """Return how many bytes of its image a fiber has not modified."""
+        """Return how many bytes of a fiber's initial memory image are still unmodified."""
         memory = self._memory_of(fiber)
         if memory is None:
             return 0

@@ -59,8 +59,8 @@ class Limits:
         total_processes: The maximum number of live processes in its subtree, including itself; None for no
             limit.
         total_memory: The maximum bytes of memory in its subtree; None for no limit.
-        total_cpu: The maximum seconds of CPU time for its subtree; None for no limit. When they are used up,
-            the process and all its descendants end.
+        total_cpu: The maximum seconds of CPU time for its subtree; None for no limit. When that CPU time is
+            used up, the process and all its descendants end.
     """
 
     memory: int = 256 * MIB

@@ -82,7 +82,7 @@ class Linkage:
         return out.value
 
     def files_base(self) -> int:
-        """Return a linker that has wasmtime's WASI functions for paths, and wetware's for everything else."""
+        """Return a linker that uses wasmtime's WASI functions for paths, and wetware's own otherwise."""
         with self._lock:
             if not self._files_base:
                 linker = self._linker()
@@ -139,7 +139,7 @@ class Linkage:
 
 
 class _RouterModules:
-    """Compiled trampolines and router, with the number of processes that use them."""
+    """The compiled trampoline and router modules, with the number of processes that use them."""
 
     __slots__ = ("router", "trampolines", "users")
 
@@ -156,8 +156,8 @@ class _RouterModules:
 class Routing:
     """The helper instances that dispatch file calls for a process with granted directories.
 
-    Phase 0 instantiates the trampolines, phase 1 the guest, and phase 2 the router. The guest's `_start` is
-    called afterwards.
+    The trampolines are instantiated in phase 0, the guest in phase 1, and the router in phase 2. The guest's
+    `_start` is called afterwards.
     """
 
     __slots__ = (

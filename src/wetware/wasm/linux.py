@@ -38,7 +38,7 @@ def memfd_create(name: str, *, sealable: bool = False) -> int:
 
 
 def seal_size(descriptor: int) -> None:
-    """Fix the size of a sealable file in memory. Raises `OSError`."""
+    """Seal an in-memory file so that its size can no longer change. Raises `OSError`."""
     fcntl.fcntl(descriptor, _F_ADD_SEALS, _F_SEAL_GROW | _F_SEAL_SHRINK | _F_SEAL_SEAL)
 
 
@@ -48,5 +48,5 @@ def pidfd_open(pid: int) -> int:
 
 
 def pidfd_send_signal(descriptor: int, signal: int) -> None:
-    """Send a signal to the process behind a descriptor. Raises `OSError`."""
+    """Send a signal to the process that a pidfd refers to. Raises `OSError`."""
     _syscall(_PIDFD_SEND_SIGNAL, descriptor, signal, 0, 0)

@@ -58,11 +58,12 @@ class LoopThread:
         loop: The event loop.
         thresholds: The limits on the length of slices on this thread.
         lock: The scheduler's lock, which guards the states of fibers.
-        polling: Whether each thread is polling a fiber. The last entry is this thread's.
+        polling: Whether each thread is polling a fiber. The last entry belongs to the event loop's thread.
         clock: The engine's clock.
-        signal_mask: Held while a fiber runs here.
-        run: Runs one turn of a fiber, whose state is `running`, on this thread.
-        runners_have_work: Returns whether any runner has work.
+        signal_mask: The signal mask that is held while a fiber runs on the event loop's thread.
+        run: A function that runs a fiber on this thread until the fiber yields. The fiber's state must be
+            `running`.
+        runners_have_work: Returns whether any runner thread has work.
     """
 
     def __init__(
@@ -145,7 +146,7 @@ class LoopThread:
         return program.first_ns <= self.thresholds.tiny or not self._other_callbacks()
 
     def _other_callbacks(self) -> int:
-        """Return the number of unrelated callbacks queued on the loop, as far as the loop exposes them."""
+        """Return the number of unrelated callbacks in the event loop's queue, if the queue is accessible."""
         return self._callbacks.count_other_callbacks(besides=self._gil_yield.handle)
 
     def record_slice(self, fiber: Fiber, spent: int, *, here: bool, first: bool, preempted: bool) -> int:
@@ -179,7 +180,11 @@ class LoopThread:
         return answers
 
     def runner_has_work(self) -> None:
-        """Note that a runner has work. If called on the loop's thread, start yielding the GIL to runners."""
+        """Record that a runner thread has work.
+
+        If this is called on the event loop's thread, that thread starts yielding the GIL to the runner
+        threads.
+        """
         if get_ident() == self._ident:
             self._gil_yield.begin()
 

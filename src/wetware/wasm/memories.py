@@ -111,7 +111,9 @@ def wasmtime_error(why: str) -> int:
 
 
 def has_address_space() -> bool:
-    """Return whether the address space fits thousands of memories with wasmtime's default reservation.
+    """Return whether there is enough address space for thousands of memories.
+
+    This assumes that each memory reserves wasmtime's default amount of address space.
 
     The address space can be too small under `ulimit -v`, or on aarch64 kernels that limit it to 512 GiB.
     """
@@ -138,7 +140,7 @@ class Memory:
         address: The address of the first byte. It changes if the memory outgrows `room`.
         room: The size to which the memory can grow without moving.
         first_size: The initial size.
-        owner: The fiber that the memory is charged to; None for the host's own.
+        owner: The fiber that the memory is charged to; None if the memory belongs to the host.
     """
 
     __slots__ = ("_accessible", "_guard", "_reserved", "address", "first_size", "owner", "room", "size")
@@ -246,10 +248,10 @@ class Memories:
         return Memory(size, reserved, guard)
 
     def share(self, _fiber: Any, _size: int, _address_space: int) -> Any:
-        """Return the process's shared memory if a thread's store is requesting it, or else None."""
+        """Return the process's shared memory if the request comes from one of its threads, else None."""
 
     def release(self, memory: Any) -> None:
-        """Take back a memory whose store is deleted, and pool or unmap it."""
+        """Return a memory to the pool or unmap it, after its wasmtime store has been deleted."""
         try:
             kept = memory.reset(DIRTY_PAGE_SCANNER)
         except OSError:

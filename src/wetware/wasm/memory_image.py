@@ -73,7 +73,7 @@ class Run(NamedTuple):
         return self.begin + self.size
 
     def part(self, begin: int, end: int) -> Run:
-        """Return the part of this run between two memory offsets."""
+        """Return the part of this page range between two memory offsets."""
         return Run(begin, end - begin, self.file, self.offset + begin - self.begin)
 
 
@@ -269,7 +269,7 @@ def merge_parts(parts: Iterable[Part]) -> Iterator[Part]:
 
 
 def _store_in_new_file(parts: Iterable[Part]) -> list[Run]:
-    """Write parts to a new in-memory file, and return their runs."""
+    """Write page ranges to a new in-memory file, and return their locations as `Run` objects."""
     file = OwnedFile(memfd_create("ww-memory"))
     found = list(merge_parts(parts))
     runs, offset = [], 0

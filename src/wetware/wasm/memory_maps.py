@@ -31,7 +31,7 @@ DEFAULT_MAX_MAPS: Final = 50_000
 
 
 def memory_map_count(memories: int) -> int:
-    """Return the number of maps to charge for a process with this many memories."""
+    """Return how many memory mappings to charge for a process with the given number of linear memories."""
     return MAPS_PER_STACK + MAPS_PER_MEMORY * max(1, memories)
 
 
@@ -59,7 +59,7 @@ class MemoryMapBudget:
         self.used = 0
 
     def acquire(self, count: int) -> None:
-        """Reserve maps for a new process. Raises `LimitError` if they would exceed the limit."""
+        """Reserve memory mappings for a new process. Raises `LimitError` if the limit would be exceeded."""
         with self._lock:
             if self.used + count > self.allowed:
                 raise LimitError(

@@ -94,7 +94,10 @@ class NodeMemory:
             self.committed -= count
 
     def reserve(self, budgets: Budgets, count: int) -> None:
-        """Reserve memory in subtree budgets, or release it if `count` is negative. Raises `LimitError`."""
+        """Reserve memory in the budgets of process subtrees.
+
+        A negative `count` releases memory. Raises `LimitError` if a budget would be exceeded.
+        """
         with self._lock:
             over = charge_memory(budgets, count)
         if over is not None:
@@ -107,7 +110,7 @@ class NodeMemory:
             )
 
     def charge(self, budgets: Budgets, nanoseconds: int) -> Limit | None:
-        """Charge CPU time to subtree budgets. Return the limit that this exceeds, if any."""
+        """Charge CPU time to the budgets of process subtrees. Return the exceeded limit, if any."""
         with self._lock:
             return charge_cpu(budgets, nanoseconds)
 

@@ -94,7 +94,7 @@ class Clock(Generic[_FiberT]):
         self._thread.join()
 
     def resume_ticking(self) -> None:
-        """Resume ticking, because a thread has started polling."""
+        """Resume the periodic timer that ends time slices, because a thread has started running a fiber."""
         with self._condition:
             self._condition.notify()
 
@@ -118,7 +118,7 @@ class Clock(Generic[_FiberT]):
             self._push(deadline, _EXPIRE, fiber)
 
     def forget(self, fiber: _FiberT) -> None:
-        """Mark the entries of an ended fiber as stale."""
+        """Mark the timers of an ended fiber as stale."""
         if fiber.armed is None and fiber.expires is None:
             return
         with self._condition:

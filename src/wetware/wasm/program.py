@@ -86,10 +86,11 @@ class Program:
         cid: The content identifier of the program's source bytes.
         size: The number of source bytes.
         engine: The engine that the program belongs to.
-        brief: Whether its recent first slices were short (invariant 1 of `loop_thread.py`).
-        first_ns: The duration of the latest first slice, in nanoseconds.
-        debt: The nanoseconds that its processes must run on runners because they blocked the event loop
-            (invariant 3 of `loop_thread.py`).
+        brief: Whether the first time slices of its recent processes were short (invariant 1 of
+            `loop_thread.py`).
+        first_ns: The duration of the first time slice of its latest process, in nanoseconds.
+        debt: A penalty for blocking the event loop: the number of nanoseconds for which the program's
+            processes must run on runner threads instead (invariant 3 of `loop_thread.py`).
         can_talk: Whether a process could use a channel to its host.
         has_sockets: Whether a process could open connections if it is granted a network.
         accepts: Whether a process obtains its channel by accepting on a listening socket.
@@ -102,7 +103,8 @@ class Program:
         serves: Whether the program can handle HTTP requests (`guest/serving`).
         reads_first: Whether a process does nothing observable before it reads standard input.
         spent_ns: The CPU time that counts as already used when a process starts, in nanoseconds.
-        given_arguments: Whether arguments and environment are passed to a process, instead of being queried.
+        given_arguments: Whether the host passes the arguments and environment to a process, so that the
+            process does not query them.
     """
 
     explains: ClassVar[bool] = False
@@ -225,7 +227,10 @@ class Program:
         return known
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:
-        """Return the total bytes charged at spawn (`node_memory.py`), and the share for linear memories."""
+        """Return the bytes that are charged when a process is spawned (see `node_memory.py`).
+
+        The result is a pair: the total, and the part of the total that is for linear memories.
+        """
         budget = self.budget(memory)
         return budget.memory_at_first + budget.tables_at_most, budget.memory_at_first
 
@@ -287,14 +292,16 @@ class Program:
         raise NotImplementedError
 
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
-        """Return the reason for an abnormal exit: the memory limit, if the process was refused memory.
+        """Return the reason for an abnormal exit.
+
+        If the process was denied memory, the reason is its memory limit.
 
         Called while the store still exists.
         """
         return Limit("memory", None, fiber.limits.memory, str(reason)) if fiber.refused_memory else reason
 
     def refusals(self, _fiber: Guest) -> list[tuple[int | None, bytes, str]]:
-        """Return the exported counters that record requests which a limit refused.
+        """Return the guest's exported counters of requests that were denied because of a limit.
 
         Each counter is given as (instance, export name, limit name). If the instance is None, the guest's own
         instance exports the counter.

@@ -233,7 +233,10 @@ class Scheduler:
             self._report(fiber, reason)
 
     def _turn(self, fiber: Fiber, index: int) -> ExitReason | None:
-        """Run a fiber that this thread owns until it yields. Return its exit reason if it has ended."""
+        """Run a fiber until the fiber yields or ends, and return its exit reason if it has ended.
+
+        The calling thread must own the fiber.
+        """
         polling, here = self._polling, index == len(self._threads)
         while True:
             if _pending_exit(fiber) is not None:

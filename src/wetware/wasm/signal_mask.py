@@ -103,7 +103,10 @@ class SignalMask:
             handler(number, frame)
 
     def release(self, user: object) -> None:
-        """Unregister a user. The original handlers are restored when no user remains. Idempotent."""
+        """Release one reference to the mask.
+
+        The original signal handlers are restored when the last reference is released. Idempotent.
+        """
         self._users.discard(user)
         # Only the main thread may set handlers. Wrappers that remain behave like the originals.
         if self._users or threading.current_thread() is not threading.main_thread():

@@ -88,7 +88,7 @@ class _Stack:
 class StackUsage:
     """The large native stacks of one process, and the memory that it is charged for them.
 
-    As on Linux, the pages of a deep recursion stay resident after it has returned.
+    As on Linux, the pages of a deep recursion stay resident after the recursion has returned.
 
     Attributes:
         due_ns: The process's CPU time at which `charge` should be called next.
@@ -113,7 +113,7 @@ class StackUsage:
         self._stacks.discard(stack)
 
     def charge(self, process: Caller) -> Limit | None:
-        """Measure the stacks, and charge or refund the difference.
+        """Measure the stacks, and adjust the process's memory charge by the change in their size.
 
         Returns the process's memory limit if the stacks exceed it. The pages are already in use, so the
         caller must then end the process.

@@ -40,10 +40,11 @@ class Thresholds(NamedTuple):
 
     Attributes:
         tiny: A slice so short that the two thread switches would be a large part of its cost.
-        short: The longest slice that counts towards running on the loop's thread.
-        long: The shortest slice that is penalized.
-        quantum: How long fibers and their callbacks may occupy the loop before other tasks get a turn.
-        first: The longest first slice with which a program may start on the loop's thread.
+        short: The longest time slice that still helps a fiber qualify for running on the event loop's thread.
+        long: The shortest time slice for which a program is penalized for blocking the event loop.
+        quantum: How long fibers and their callbacks may occupy the loop before other tasks get to run.
+        first: A program may start on the event loop's thread only if its first time slice is at most this
+            long.
         gil_yield: How long a busy loop sleeps to let another thread take the GIL.
     """
 

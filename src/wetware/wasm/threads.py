@@ -66,11 +66,11 @@ class Thread:
     Attributes:
         identifier: The guest's number for the thread; 0 for the main thread.
         started: Whether its instance was created; None while that is in progress.
-        child: The thread that it is creating, or None.
+        child: The thread that this thread is currently creating, or None.
         deadline: The `time.monotonic_ns` time at which its pending host call must be retried, if any.
         sleeping: Whether that call waits for nothing but the deadline.
         parked_at: The address on which it is parked, or None.
-        notified: Whether another thread has requested that its event loop wakes up.
+        notified: Whether another thread has asked to wake up this thread's event loop.
     """
 
     __slots__ = (
@@ -100,9 +100,10 @@ class Threads:
         wake_at: Schedules a wake-up of a fiber at a `time.monotonic_ns` time.
 
     Attributes:
-        main, current: The main thread, and the loaded thread.
+        main, current: The main thread, and the thread that the fiber is currently running.
         memory: The memory that the threads share.
-        exclusive: The thread that excludes all others unless it is parked, or None.
+        exclusive: A thread that runs exclusively, or None. Other threads can run only while that thread is
+            parked.
         names: The guest's description of its threads, for error messages.
     """
 
@@ -171,7 +172,7 @@ class Threads:
         self._parked.setdefault(address, {})[self.current] = None
 
     def stop_parking(self, thread: Thread) -> None:
-        """Remove a thread from the queue of its address."""
+        """Remove a thread from the wait queue of the address on which it is parked."""
         assert thread.parked_at is not None
         queue = self._parked[thread.parked_at]
         del queue[thread]
@@ -237,7 +238,10 @@ class Threads:
                 self._word(self._yield_addresses[0]).value = 0
 
     def _word(self, address: int, kind: Any = ctypes.c_uint32) -> Any:
-        """Return a view of a word in the memory, or a dummy if the address is outside it (invariant 7)."""
+        """Return a view of a word in the guest's memory, or a dummy if the address is out of bounds.
+
+        See invariant 7 in the module docstring.
+        """
         inside = address + ctypes.sizeof(kind) <= self.memory.size
         return kind.from_address(self.memory.address + address) if inside else kind()
 
@@ -354,7 +358,7 @@ class Threads:
         return list(self._waiting) if sole is None else [sole]
 
     def _retry_waiting(self) -> None:
-        """Retry the host calls that may have become possible. No guest code runs."""
+        """Retry the blocked host calls that may be able to complete now. This runs no guest code."""
         loaded, now = self.current, time.monotonic_ns()
         for thread in self._eligible_waiting():
             waits_for_event = thread.parked_at is None and not thread.sleeping

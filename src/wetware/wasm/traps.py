@@ -48,7 +48,10 @@ _NATIVE_MODULE: Final = re.compile(r" - /([\w./-]{1,200}\.so)!")
 
 
 def trap_reason(trap: int, error: int) -> Trapped:
-    """Convert a wasmtime trap, or else a wasmtime error, to an exit reason. The object is freed."""
+    """Convert a wasmtime trap to an exit reason, and free the trap.
+
+    If there is no trap, convert and free the wasmtime error instead.
+    """
     if trap:
         code, text = capi.take_trap(trap)
         if code is not None and code in _TRAPS:

@@ -449,7 +449,7 @@ random.seed = int  # type: ignore[assignment]  # until `_finish_building`
 
 
 def _seed() -> None:
-    """Seed `random` for this process."""
+    """Seed the `random` module for this process."""
     _random.Random.seed(random._inst, int.from_bytes(os.urandom(32)))  # noqa: SLF001 - without the detour over SHA-512
 
 

@@ -96,7 +96,7 @@ def _adapt_seaborn(module: ModuleType) -> None:
 
 
 def _adapt_pillow(module: ModuleType) -> None:
-    """Replace `Image.show`, which starts a viewer."""
+    """Replace pillow's `Image.show`, because the original starts an image viewer."""
     module.Image.show = display.show
 
 

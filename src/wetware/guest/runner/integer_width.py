@@ -15,9 +15,10 @@ WARNING: Final = (
 
 
 def warn_of_32_bit_numpy(_module: object = None) -> None:
-    """Print the warning if such a numpy has been imported.
+    """Print a warning if the program has imported a numpy whose default integer type has 32 bits.
 
-    It bypasses `warnings`, whose filters would either hide it or turn it into a failed import.
+    The `warnings` module is not used, because its filters would either hide the warning or make the import
+    fail.
     """
     numpy: Any = sys.modules.get("numpy")
     # The program's own module named numpy may have none of these attributes.

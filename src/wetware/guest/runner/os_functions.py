@@ -26,7 +26,11 @@ _wasi_open, _wasi_mkdir, _wasi_access, _wasi_set_blocking = os.open, os.mkdir, o
 
 
 def _duplicate(fd: int, /) -> int:
-    """Emulate `os.dup` for files and pipes. The new descriptor starts at the same offset, but has its own."""
+    """Emulate `os.dup` for files and pipes.
+
+    The new descriptor starts at the same file offset, but the two descriptors do not share their offset
+    afterwards.
+    """
     mode = os.fstat(fd).st_mode
     if stat.S_ISFIFO(mode):
         new = _wasi_open(REOPEN_PATH, os.O_RDWR | os.O_APPEND, dir_fd=fd)
@@ -46,7 +50,10 @@ def _root_id() -> int:
 
 
 def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
-    """Emulate `os.chown` for the only user. `tarfile` calls it for each member, because that user is root."""
+    """Emulate `os.chown` for a system whose only user is root.
+
+    When run as root, `tarfile` calls `os.chown` for each member that it extracts.
+    """
     os.stat(path, dir_fd=dir_fd, follow_symlinks=follow_symlinks)
     if {uid, gid} - {0, -1}:
         raise PermissionError(errno.EPERM, "a guest has only user 0 and group 0", path)
@@ -57,7 +64,7 @@ _mask = _DEFAULT_UMASK
 
 
 def umask(mask: int, /) -> int:
-    """Set the permission bits that new files lack, and return the previous ones."""
+    """Set the umask (the permission bits that are cleared on new files), and return the previous umask."""
     global _mask
     command("/", "umask", mask := operator.index(mask) & 0o777)
     before, _mask = _mask, mask
@@ -115,7 +122,10 @@ def pipe() -> tuple[int, int]:
 
 
 def set_blocking(fd: int, blocking: bool, /) -> None:
-    """Set whether reading and writing wait. libc applies this only to sockets, so the host must be told."""
+    """Set a descriptor's blocking mode.
+
+    The host must be told, because libc applies the mode only to sockets.
+    """
     _wasi_set_blocking(fd, blocking)
     if stat.S_ISFIFO(os.fstat(fd).st_mode):
         command(fd, "blocking", bool(blocking))
@@ -144,7 +154,7 @@ def _default_user(module: Any) -> None:
 
 
 def _warn_about_locales(module: Any) -> None:
-    """Make `locale.setlocale` warn about a locale that libc accepts, but does not have."""
+    """Make `locale.setlocale` warn if libc accepts a locale name for which it has no locale data."""
     set_locale = module._setlocale  # noqa: SLF001 - the function that `setlocale` wraps
 
     def setlocale(category: int, name: str | None = None, /) -> Any:
@@ -162,7 +172,7 @@ MODULE_PATCHES: Final = {"getpass": _default_user, "locale": _warn_about_locales
 
 
 def install() -> None:
-    """Add the functions to `os`."""
+    """Add this module's emulated functions to the `os` module."""
     system: Any = os
     system.dup = _duplicate
     system.getuid = system.geteuid = system.getgid = system.getegid = _root_id

@@ -19,7 +19,7 @@ __all__ = ["ADAPTED_STANDARD", "MODULE_PATCHES"]
 
 
 def _run_synchronously(module: ModuleType) -> None:
-    """Make `anyio.to_thread.run_sync` call its function synchronously if `asyncio.to_thread` does."""
+    """Make `anyio.to_thread.run_sync` run functions synchronously whenever `asyncio.to_thread` does so."""
     in_thread = module.AsyncIOBackend.run_sync_in_worker_thread.__func__
 
     async def run_sync(
@@ -38,7 +38,7 @@ def _run_synchronously(module: ModuleType) -> None:
 
 
 def _run_on_join(name: str) -> Callable[[ModuleType], None]:
-    """Return a patch that makes a progress display thread run once, when it is joined.
+    """Return a patch for a progress display's thread, so that it runs only once, when it is joined.
 
     A real thread would prevent saving the session while the display is open.
     """
@@ -58,12 +58,12 @@ def _disable_tqdm_monitor(module: ModuleType) -> None:
 
 
 def _show_plotly(module: ModuleType) -> None:
-    """Replace plotly's `show`, which looks for a browser."""
+    """Replace plotly's `show` function, because the original tries to open a browser."""
     module.__dict__["show"] = display.show
 
 
 def _show_altair(module: ModuleType) -> None:
-    """Replace altair's `show`, which requires IPython."""
+    """Replace altair's `show` function, because the original requires IPython."""
     module.TopLevelMixin.show = display.show
 
 
@@ -86,7 +86,7 @@ def _pool_on_threads(module: ModuleType) -> None:
 
 
 def _executor_on_threads(module: ModuleType) -> None:
-    """Replace `ProcessPoolExecutor` by one that runs on threads."""
+    """Replace `ProcessPoolExecutor` with an executor that uses threads."""
     from wetware.guest.pools import ProcessPoolExecutor
 
     ProcessPoolExecutor.BROKEN = module.BrokenProcessPool

@@ -70,7 +70,7 @@ def _widths() -> dict[int, int]:
 
 
 def _mortal_loads(code: CodeType) -> Iterator[int]:
-    """Yield the addresses of the instructions in `code` that load mortal constants."""
+    """Yield the addresses of the instructions in `code` that load constants which are not immortal."""
     adaptive: bytes = code._co_code_adaptive  # type: ignore[attr-defined]  # noqa: SLF001 - as above
     if _LOAD in adaptive:
         start, at = id(code) + CodeType.__basicsize__, 0

@@ -51,7 +51,10 @@ def import_all(names: Sequence[str]) -> None:
 
 
 def _os_getattr(name: str) -> Any:
-    """Provide `os.register_at_fork` to packages. Hide it from the standard library, which cannot use it."""
+    """Provide `os.register_at_fork` to third-party packages.
+
+    The function is hidden from the standard library, because the standard library cannot use it.
+    """
     caller = str(sys._getframe(1).f_globals.get("__name__"))  # noqa: SLF001 - there is no other way
     if name != "register_at_fork" or caller.partition(".")[0] in sys.stdlib_module_names:
         raise AttributeError(f"module 'os' has no attribute {name!r}", name=name, obj=os)

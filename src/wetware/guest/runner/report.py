@@ -62,7 +62,7 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
 
 
 def restore_reserve() -> None:
-    """Reallocate the memory reserve, in an interpreter that continues after running out of memory."""
+    """Allocate the emergency memory reserve again, when an interpreter continues after a `MemoryError`."""
     if not _reserve:
         with contextlib.suppress(MemoryError):
             _reserve.append(bytes(_RESERVE_BYTES))

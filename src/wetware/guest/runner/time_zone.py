@@ -60,5 +60,5 @@ def mktime(moment: Any, /) -> float:
 
 
 def install() -> None:
-    """Add the functions to `time`."""
+    """Add this module's time zone functions to the `time` module."""
     time.mktime, time.tzset = TimeFunction(mktime), TimeFunction(tzset)

@@ -107,7 +107,7 @@ class RequestStream:
         return b"".join(pieces)
 
     def requeue_unsent(self, content: bytes) -> None:
-        """Keep data that the host had no space for, so that it can be sent later."""
+        """Queue data again for sending later, because the host's buffer was full."""
         self._held = content
         self.interest = host.REQUESTS | host.REQUESTS_WRITABLE
 

@@ -50,7 +50,7 @@ NO_NODE_SECONDS: Final = 15.0
 
 @dataclass(eq=False, slots=True)
 class Run:
-    """A submitted run.
+    """One execution of a snippet or program that was submitted to a pool.
 
     Attributes:
         tries: the number of attempts left.
@@ -104,7 +104,7 @@ class Dispatch:
 
     @property
     def idle(self) -> bool:
-        """Whether no run is running or queued."""
+        """Whether the pool has no active or queued runs."""
         return not (self._waiting or +self._running)
 
     @property

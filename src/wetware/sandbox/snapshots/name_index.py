@@ -31,19 +31,22 @@ _INDEXED_MTIME_NS: Final = 1_000_000_000 * 1_000_000_000
 
 
 class NameIndex:
-    """The index of the folder `records`. Callers that change it must hold that folder's lock."""
+    """An index that maps a session's CID to the name records in the folder `records`.
+
+    Callers that change the index must hold that folder's lock.
+    """
 
     def __init__(self, records: Path) -> None:
         self._records = records
         self._root = records.with_suffix(".names")
 
     def records(self) -> list[Path]:
-        """Return the paths of all records."""
+        """Return the paths of all name records. Each record gives a name to one saved session."""
         with os.scandir(self._records) as entries:
             return [self._records / entry.name for entry in entries if "." not in entry.name]
 
     def candidates(self, cid: BlobCid) -> list[Path]:
-        """Return the paths of the records that may name a session."""
+        """Return the paths of the name records that may refer to the session with this CID."""
         if not self._is_current():
             return self.records()
         try:
@@ -52,20 +55,23 @@ class NameIndex:
             return []
 
     def add(self, cid: BlobCid, record: Path) -> None:
-        """List a record for a session. Raises `OSError`."""
+        """Add an index entry that links a session's CID to a name record. Raises `OSError`."""
         self._root.mkdir(mode=0o700, exist_ok=True)
         (self._root / cid.hex).mkdir(exist_ok=True)
         (self._root / cid.hex / record.name).touch()
 
     def discard(self, cid: BlobCid, record: Path) -> None:
-        """Drop the entry of a record that has been removed, or that names another session now."""
+        """Remove the index entry of a name record that was deleted or now refers to another session."""
         with contextlib.suppress(OSError):  # the session has other names
             (self._root / cid.hex / record.name).unlink(missing_ok=True)
             (self._root / cid.hex).rmdir()
 
     @contextlib.contextmanager
     def changing(self) -> Iterator[None]:
-        """Surround a change in the records' folder that the caller also makes in the index."""
+        """Keep the index marked as up to date while the `with` block changes the folder of name records.
+
+        The caller must make the corresponding change in the index.
+        """
         is_complete = self._is_current() or self._complete()
         yield
         if is_complete:
@@ -76,7 +82,10 @@ class NameIndex:
         return self._records.stat().st_mtime_ns == _INDEXED_MTIME_NS and self._root.is_dir()
 
     def _complete(self) -> bool:
-        """Add every record. Return False if that fails: a full disk must not prevent removing sessions."""
+        """Add all name records to the index, and return whether that succeeded.
+
+        A failure raises no error, because a full disk must not prevent removing sessions.
+        """
         try:
             self._root.mkdir(mode=0o700, exist_ok=True)
             for record in self.records():

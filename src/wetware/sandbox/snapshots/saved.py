@@ -23,7 +23,7 @@ class SavedSession:
     """A snapshot of an interpreter.
 
     Attributes:
-        limits: The session's limits. Interpreters that resume from it cannot have higher ones.
+        limits: The session's limits. Interpreters that resume from it cannot have higher limits.
         size: The size of its memory in bytes.
     """
 

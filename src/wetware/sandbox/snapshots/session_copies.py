@@ -97,7 +97,7 @@ class SessionReplicator:
         await asyncio.gather(*map(query, [] if neighbours is None else neighbours.others()))
 
     async def is_owned_by(self, cid: BlobCid, account: str) -> bool:
-        """Return whether an account owns a session, according to this node or another."""
+        """Return whether this node or any other node records the account as the owner of a session."""
         fetcher = await self._blobs.ensure_open()
         if await asyncio.to_thread(fetcher.store.session_owner, cid) == account:
             return True

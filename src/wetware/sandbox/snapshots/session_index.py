@@ -233,7 +233,10 @@ class SessionIndex:
             return session.cid if self._remove_record(self._path(session.name), session.cid) else None
 
     def _remove_record(self, path: Path, cid: BlobCid) -> bool:
-        """Remove a name, and its session unless that has another. Return True if the session was removed."""
+        """Remove a session name, and also remove the session if it has no other name.
+
+        Return True if the session was removed.
+        """
         with self._index.changing():
             path.unlink(missing_ok=True)
         self._index.discard(cid, path)

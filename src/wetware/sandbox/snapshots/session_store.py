@@ -172,7 +172,9 @@ class SessionStore:
         return saved
 
     async def offer(self, saved: SavedSession, account: str, previous: str = "") -> BlobCid:
-        """Store an account's session until the key-value store refers to it (`kv/named_blobs.py`).
+        """Store an account's session temporarily, until an entry in the key-value store refers to it.
+
+        See `kv/named_blobs.py`.
 
         Sessions that are stored this way share identical memory pages (`shared_pages.py`). If the session
         replaces the session with the CID `previous`, the account's quota limits only how much larger the new
@@ -209,7 +211,7 @@ class SessionStore:
     ) -> LoadedSession:
         """Add a session's blob to the node's blob store, and pin the blob.
 
-        The blob may share memory pages with other sessions of the account `shares`.
+        The blob may share memory pages with other sessions that belong to the account given in `shares`.
         """
         assert isinstance(saved, LoadedSession)  # it was captured on this node
         if saved.blob is None:

@@ -33,8 +33,8 @@ class WorkerSlot:
     Attributes:
         busy: whether the process is believed to have messages that it has not read yet.
         open: the number of requests that the process is handling.
-        used: whether the process has had a request.
-        together: the process's current batch size.
+        used: whether the process has ever been assigned a request.
+        together: the number of requests that are currently sent to the process in one batch.
     """
 
     __slots__ = ("busy", "open", "together", "used")
@@ -60,7 +60,7 @@ class Dispatcher(Generic[P, R]):
         once: whether each process gets only one request.
 
     Attributes:
-        places: the processes that can get requests.
+        places: the records of the worker processes to which requests can be assigned.
         waiting: the requests that wait for a process.
     """
 

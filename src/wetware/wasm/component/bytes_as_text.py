@@ -17,7 +17,7 @@ HEX_PREFIX: Final = b"x"
 
 
 def text_of(content: bytes) -> bytes:
-    """Encode bytes as text."""
+    """Encode bytes as ASCII text, which the engine can copy in a single operation."""
     return content + PLAIN_PREFIX if content.isascii() else b2a_hex(content) + HEX_PREFIX
 
 
@@ -30,7 +30,7 @@ def bytes_of(text: bytes) -> bytes:
 
 
 def byte_count(text: bytes) -> int:
-    """Return the number of bytes that a text encodes."""
+    """Return the number of bytes that are encoded in a string from `text_of`."""
     return (len(text) - 1) // 2 if text.endswith(HEX_PREFIX) else len(text) - 1
 
 

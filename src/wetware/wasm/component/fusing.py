@@ -99,8 +99,9 @@ class _Definitions(IndexSpaces):
 def fuse(source: bytes, shared: Shared | None = None, gil: GilLayout | None = None) -> bytes:
     """Merge a component's linked core modules into one module.
 
-    The component is returned unchanged if merging is not possible. `shared` is filled with the addresses that
-    later-linked modules need. If `gil` is given, thread support is added to the Python interpreter.
+    The component is returned unchanged if merging is not possible. The addresses that are needed to link
+    further modules later are stored in `shared`. If `gil` is given, thread support is added to the Python
+    interpreter.
     """
     try:
         return _ComponentMerger(view_of(source), shared, gil).run()

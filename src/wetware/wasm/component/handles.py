@@ -32,7 +32,7 @@ MAX_NUMBER: Final = (1 << 28) - 1
 
 
 class Handles:
-    """The objects behind a process's resources, by number.
+    """A table of the host objects that implement a process's resources, keyed by resource number.
 
     Attributes:
         files: The file store of the granted directories; None if there are none.
@@ -54,7 +54,10 @@ class Handles:
         self._dropped: list[int] = []
 
     def add(self, resource: Any) -> int:
-        """Store an object, and return its new number. Raises `EndOfProcess` beyond the limit."""
+        """Store an object, and return its new resource number.
+
+        Raises `EndOfProcess` if the process would exceed its limit on resources.
+        """
         if len(self._objects) >= MAX_HANDLES:
             self.collect()
             if len(self._objects) >= MAX_HANDLES:
@@ -87,7 +90,10 @@ class Handles:
         return self._objects[number]
 
     def drop_numbered(self, number: int) -> None:
-        """Like `drop`, for a number from the guest. Raises `EndOfProcess` if the guest does not hold it."""
+        """Like `drop`, for a resource number that the guest has passed.
+
+        Raises `EndOfProcess` if the guest does not hold that resource.
+        """
         if self._types.pop(number, None) is None:
             raise EndOfProcess(Trapped("the program closed a handle that is unknown or already closed"))
         self._dropped.append(number)

@@ -36,7 +36,10 @@ __all__ = ["BLOCKED", "ComponentFunction", "HandleParameters", "QuickFunction", 
 
 
 class _Blocked:
-    """The type of `BLOCKED`, which a host function returns if it cannot complete yet and must be retried."""
+    """The type of the sentinel `BLOCKED`.
+
+    A host function returns `BLOCKED` if the call cannot complete yet and must be retried.
+    """
 
 
 BLOCKED: Final = _Blocked()
@@ -52,11 +55,12 @@ class ComponentFunction:
 
     Args:
         attempt: Performs the call, given the fiber and the arguments.
-        result: The shape that encodes the result; None if there is no result.
-        again: Retries a blocked call; by default `attempt`.
+        result: The encoder for the result; None if there is no result.
+        again: The function that retries a blocked call; by default `attempt`.
         takes: A specialised argument decoder (`parameters`), faster than the general one.
-        inline: Whether the first attempt is made inside the callback (invariant 4).
-        cut: Computes the result from the arguments if an interrupted process would block.
+        inline: Whether the first attempt is made inside the callback (invariant 4 in the module docstring).
+        cut: A function that computes the result from the arguments. It is used when the call would block
+            after the process has been interrupted.
     """
 
     __slots__ = ("_again", "_attempt", "_callbacks", "_cut", "_inline", "_result", "_takes")
@@ -167,7 +171,7 @@ class QuickFunction:
 
     Args:
         number: Computes the number, given the caller. If it raises, the guest receives 0.
-        result: The shape that encodes the number.
+        result: The encoder for the number.
     """
 
     __slots__ = ("_callback",)

@@ -84,7 +84,7 @@ _ST_MODE_OFFSET: Final = 24
 
 
 def _word(text: bytes) -> str:
-    """Return the constant that stores four characters."""
+    """Return the WAT `i32.const` instruction whose value consists of four characters."""
     return f"(i32.const {int.from_bytes(text, 'little')})"
 
 
@@ -329,9 +329,9 @@ def is_libc(module: Buffer) -> bool:
 
 
 def corrections(libc: Buffer) -> str:
-    """Return the wrapper module in text form.
+    """Return the WAT source of the module that wraps libc functions to correct their behaviour.
 
-    It imports from "libc", and imports the host's functions under the same names as the library does.
+    The module imports from "libc". It also imports the host's functions, under the same names that libc uses.
     """
     imports, functions = [], []
     for number, each in enumerate(read_module(libc).imports):
@@ -358,5 +358,5 @@ def corrections(libc: Buffer) -> str:
 
 
 def is_corrected(name: str) -> bool:
-    """Return whether a function that the library imports goes through a wrapper."""
+    """Return whether calls to one of libc's imported functions are redirected to a wrapper."""
     return name.startswith(DROP) or name in NETWORK_PARAMETER_INDEX or name in (HASH, METADATA_HASH_AT_IMPORT)

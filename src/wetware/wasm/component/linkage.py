@@ -53,7 +53,7 @@ class UnknownInterfaceError(LocalError):
 
 
 class WrongWorldError(LocalError):
-    """The component is not a command, because it does not export the interface that starts it."""
+    """The component cannot be run as a command, because it does not export the entry point interface."""
 
 
 def check_component(info: ComponentInfo, *, runs: str = RUN, threads: bool = False) -> list[LocalError]:
@@ -62,7 +62,7 @@ def check_component(info: ComponentInfo, *, runs: str = RUN, threads: bool = Fal
     Args:
         info: The component's declarations.
         runs: The interface that the component must export.
-        threads: Whether it may import `THREADS_INTERFACE`, as interpreters do.
+        threads: Whether the component may import `THREADS_INTERFACE`, as interpreters do.
     """
     provided = {*INTERFACES, *([THREADS_INTERFACE] if threads else [])}
     problems: list[LocalError] = [
@@ -131,7 +131,10 @@ class ComponentLinkage:
             return self._files
 
     def has_threads(self, component: int) -> bool:
-        """Return whether a component imports `THREADS_INTERFACE`, and so passes its handles as numbers."""
+        """Return whether a component imports `THREADS_INTERFACE`.
+
+        Such a component passes its resource handles as plain numbers.
+        """
         kind = capi.component_type(component)
         try:
             imports = self._items(kind, capi.component_type_import_count, capi.component_type_import_nth)

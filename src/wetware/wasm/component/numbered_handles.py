@@ -49,7 +49,7 @@ def number_handles(component: bytes) -> bytes:
     The component must import `THREADS_INTERFACE`.
 
     Raises:
-        BrokenError: The host would not check a handle that the component passes.
+        BrokenError: The component passes a handle that the host would not validate.
         UnknownDefinitionError, ValueError: The component has an unknown structure.
     """
     data = view_of(component)

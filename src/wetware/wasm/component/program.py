@@ -115,7 +115,7 @@ class InstanceProgram(Program):
         self._address = address
 
     def begin_call(self, fiber: Guest, instance: int, error: int) -> int:
-        """Start the call, and return its future. `fiber.keep` holds the call's memory until the end."""
+        """Start the call, and return its future. `fiber.keep` keeps the call's memory alive."""
         raise NotImplementedError
 
     def precompile_helpers(self, fiber: Guest) -> None:
@@ -140,7 +140,8 @@ class InstanceProgram(Program):
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the exit reason for an abnormal exit.
 
-        If a limit refused the process memory or a file, that limit is reported instead of `reason`.
+        If the process was denied memory or a file because of a limit, that limit is reported instead of
+        `reason`.
         """
         files = fiber.handles.files if fiber.handles is not None else None
         if not fiber.refused_memory and files is not None and files.refused:

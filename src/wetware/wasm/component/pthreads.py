@@ -82,7 +82,7 @@ class GilLayout(NamedTuple):
 
     Attributes:
         address: The address of the GIL.
-        locked: The address of the word that says whether a thread holds it.
+        locked: The address of the flag that says whether a thread holds the GIL.
         breaker_offset: The offset of `eval_breaker` in a thread state.
     """
 
@@ -391,11 +391,11 @@ def _state_offset(python: Buffer) -> int:
 
 
 def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> None:
-    """Add the pthreads module to an interpreter's modules, and route their calls through that module.
+    """Add the pthreads module to an interpreter's modules, and route their calls through the new module.
 
     Args:
-        parts: The modules to merge, which include the corrections of libc.
-        exports: The exports of the merged module. Some are redirected.
+        parts: The modules to merge, including the wrappers that correct libc functions.
+        exports: The exports of the merged module. This function redirects some of these exports.
         gil: The location of the GIL.
 
     Raises:

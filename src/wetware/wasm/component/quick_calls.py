@@ -115,7 +115,10 @@ class _FastVariant:
         return not isinstance(self.gives, int)
 
     def declare(self, types: _Types, was: int) -> bool:
-        """Add the fast function to its instance's type. Return False if the original's type is unexpected."""
+        """Add the fast function to the type of its instance.
+
+        Return False if the original function has an unexpected type.
+        """
         instance = types.instance
         kind, parameters, result = instance.types[was]
         if kind != "function" or len(parameters) != 1 + len(self.takes):
@@ -231,7 +234,10 @@ class _ComponentRewriter:
         self.types: dict[int, _Types] = {}  # by instance
 
     def run(self) -> bytes | None:
-        """Return the rewritten component, or None if it calls no function that has a fast form."""
+        """Return the rewritten component.
+
+        Return None if none of the functions that the component calls has a fast variant.
+        """
         calls = [call for call in self._calls() if self._declare(call)]
         if not calls:
             return None

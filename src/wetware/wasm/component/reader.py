@@ -121,7 +121,7 @@ def read_name(cursor: Cursor) -> str:
 
 
 def read_description(cursor: Cursor) -> str:
-    """Read the description of an import or export, and return the name of its sort."""
+    """Read the description of an import or export, and return the name of its kind ("sort")."""
     sort = cursor.byte()
     if sort >= len(_SORTS):
         raise cursor.malformed_error(f"declares an item of the unknown sort {sort}")

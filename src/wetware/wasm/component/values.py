@@ -248,7 +248,7 @@ def text(value: str, _caller: Caller, _context: int) -> bytes:
 
 
 def put_text(address: int, value: str) -> None:
-    """Write an engine-owned string at this address."""
+    """Write a string value at the given address. The engine owns the string."""
     content = value.encode(errors="replace")
     ctypes.memmove(address, _TEXT, 8)
     capi.byte_vec_new(address + 8, len(content), content)
@@ -293,7 +293,7 @@ def byte_list(value: bytes, _caller: Caller, _context: int) -> bytes:
 
 
 def list_of(shape: Shape) -> Shape:
-    """Return the encoder for a list whose elements are encoded by `shape`."""
+    """Return the encoder for a list whose elements use the encoder `shape`."""
 
     def encode(values: Collection[Any], caller: Caller, context: int) -> bytes:
         content = b"".join([shape(value, caller, context) for value in values])

@@ -39,7 +39,8 @@ class WorkerCode:
 
     Args:
         file: The file with the code.
-        recipe: Returns the recipe that rebuilds the program in a worker, given a memory limit.
+        recipe: A function that takes a memory limit, and returns the information that a worker needs to
+            rebuild the program.
         image: The program's initial memory image; None for zeroed memory.
         modules: The code files of the core modules that the program imports.
 

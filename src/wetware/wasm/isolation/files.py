@@ -48,10 +48,12 @@ def landlock_version() -> int:
 
 
 def restrict_files(directories: Sequence[Directory]) -> bool:
-    """Restrict this thread and its future threads to some directories. Return False if unsupported.
+    """Restrict this thread, and the threads that it starts later, to the given directories.
 
-    The process must have set `no_new_privs` first, or the kernel refuses. Raises `OSError` for a missing
-    directory.
+    Return False if the kernel does not support this.
+
+    The process must have set `no_new_privs` first, or else the kernel rejects the restriction. Raises
+    `OSError` for a missing directory.
     """
     version = landlock_version()
     if not version:

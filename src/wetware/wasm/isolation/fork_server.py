@@ -93,7 +93,10 @@ def main() -> None:
 
 
 def _freeze_heap() -> None:
-    """Exclude existing objects from garbage collection, which would dirty their pages in every worker."""
+    """Exclude existing objects from garbage collection.
+
+    Otherwise the garbage collector would write to their memory pages in every worker.
+    """
     gc.collect()
     gc.freeze()
 

@@ -61,7 +61,7 @@ class Worker:
     """The node's handle to one worker.
 
     Attributes:
-        number: The worker's id between the node and the fork server.
+        number: The id by which the node and the fork server refer to the worker.
         pid: The worker's process id.
         connection: The socket to the worker.
     """
@@ -124,13 +124,13 @@ class IsolatedGuest:
         stdout: The output for descriptor 1.
         stderr: The output for descriptor 2.
         wasi: The arguments, environment and directories; None if the program imports no function for them.
-        owner: The process that the guest belongs to; opaque here.
+        owner: The process that the guest belongs to, which this class never inspects.
         memory: The node's memory account, to which the guest's growth is charged.
 
     Attributes:
         worker: The worker while the guest runs, otherwise None.
         number: The worker's id; 0 until one is assigned.
-        deadline: The time limit, if approval waits can extend it.
+        deadline: The time limit. It is set only if time spent waiting for an approval can extend the limit.
         ending: The exit reason, once the node has decided to end the guest.
         suspended: Whether the guest is paused.
         charged: The CPU time charged to the budgets so far, in nanoseconds.

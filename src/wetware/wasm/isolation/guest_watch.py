@@ -72,9 +72,11 @@ class GuestWatch:
 
 
 class SliceTimer:
-    """Time slices for a Python guest that can be interrupted, buffers its output, or has threads.
+    """A timer that ends the time slices of a Python guest.
 
-    This is for native code with epochs, which the watch thread advances.
+    A guest needs this timer if it can be interrupted, buffers its output, or has threads.
+
+    The native code must be compiled with epoch interruption. The watch thread advances the epoch.
 
     Attributes:
         lock: The watch's lock.

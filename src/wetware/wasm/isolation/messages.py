@@ -153,7 +153,7 @@ class Task:
     Attributes:
         cid: The program's CID, in binary form.
         size: The size of the program's source, in bytes.
-        recipe: Rebuilds the program from its native code.
+        recipe: The information that is needed to rebuild the program from its native code.
         limits: The guest's limits. The node enforces the deadline and CPU time.
         streams: Descriptors 0 to 2.
         channel: Whether descriptor 3 is a listener, and whether it is connected late; None for no channel.

@@ -80,7 +80,7 @@ class NetworkServer:
             self._send(messages.CONNECTED, U32.pack(number), theirs)
 
     def _hang_up(self, number: int) -> None:
-        """Close a connection whose socket the guest has closed, after sending the bytes already written."""
+        """Send a connection's remaining bytes and close it, because the guest has closed its socket."""
         begun = self._pending.pop(number, None)
         if begun is not None:
             begun.close()
@@ -98,6 +98,6 @@ class NetworkServer:
             connecting.close()
 
     def close(self) -> None:
-        """Close every connection: the guest has ended."""
+        """Close every connection, because the guest has ended."""
         for number in (*self._pending, *self._open):
             self._hang_up(number)

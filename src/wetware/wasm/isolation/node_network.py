@@ -26,7 +26,10 @@ __all__ = ["NodeNetwork", "socket_of"]
 
 
 def socket_of(descriptor: int) -> socket.socket:
-    """Wrap a received descriptor as a socket. The type is explicit, because workers may not query it."""
+    """Wrap a received descriptor as a socket.
+
+    The socket type is passed explicitly, because workers are not allowed to query it.
+    """
     return socket.socket(socket.AF_UNIX, socket.SOCK_STREAM, 0, descriptor)
 
 

@@ -36,7 +36,10 @@ __all__ = ["ComponentRecipe", "CoreRecipe", "Engines", "PythonRecipe", "Recipe",
 
 
 class Engines:
-    """A worker's wasmtime engines. They are created before the fork when that is known to save time."""
+    """A worker's wasmtime engines.
+
+    The engines are created before the worker is forked, if that is known to save time.
+    """
 
     def __init__(self, *, interpreted: bool) -> None:
         from wetware.wasm.linkage import Linkage

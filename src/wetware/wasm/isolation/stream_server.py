@@ -55,7 +55,7 @@ class Listener(Protocol):
         """Handle the final message, which has the guest's exit reason."""
 
     def lost(self) -> None:
-        """Handle the worker's socket closing without a final message."""
+        """Handle the case that the worker's socket has closed without a final message."""
 
     def on_protocol_error(self, error: Exception) -> None:
         """Handle a protocol violation by the worker."""
@@ -105,7 +105,7 @@ class StreamServer:
         self._woken = False
 
     def begin(self, content: bytes) -> None:
-        """Send the rest of the task message, and start serving."""
+        """Send the remaining bytes of the task message, and start serving the worker's streams."""
         self._unsent = content
         self._flush()
         self._read(on=True)
@@ -131,7 +131,7 @@ class StreamServer:
 
     # --- a stream's `Waker` ---
     def wake(self) -> None:
-        """Retry waiting messages, because a stream may have data or space. Thread-safe."""
+        """Retry the messages that are blocked, because a stream may have data or space. Thread-safe."""
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed

@@ -41,7 +41,7 @@ class Link:
         stdin: The stdin that comes through the node; None if the worker has it locally.
         code: The node's compiled code for Python modules.
         network: The guest's network, if it has one.
-        rest: Receives the file for the guest's snapshot.
+        rest: The receiver of the file to which the guest's snapshot is written.
         waiting: The guest to wake once all bytes are sent, if its message was not accepted.
         asking: The guest to wake when messages arrive, if it is waiting for a response.
     """

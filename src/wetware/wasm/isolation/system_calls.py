@@ -180,8 +180,8 @@ def has_seccomp_filter() -> bool:
 def restrict_calls(*, files: bool, writable: bool = False) -> bool:
     """Restrict all threads of this process to the listed calls. Return False if unsupported.
 
-    `files` permits opening and modifying files, and `writable` changing their modes. The process must have
-    set `no_new_privs` first.
+    `files` permits opening and modifying files, and `writable` permits changing file modes. The process must
+    have set `no_new_privs` first.
     """
     try:
         program = filter_program(platform.machine(), os.getpid(), files=files, writable=writable)

@@ -111,7 +111,7 @@ class SingleFiberScheduler:
         return self._network
 
     def finish(self) -> None:
-        """Send the rest of the guest's bytes: the guest has ended."""
+        """Send the guest's remaining bytes, because the guest has ended."""
         for carrier in self._relays:
             carrier.finish()
 
@@ -202,7 +202,7 @@ class _ChannelSocket:
 
     @property
     def is_finished(self) -> bool:
-        """Whether no more bytes can cross the socket."""
+        """Whether the socket can no longer send or receive any bytes."""
         return (self._write_closed or not self._writes) and not self._unsent and self._channel.reader.closed
 
     def close(self) -> None:
@@ -331,7 +331,7 @@ def _capture_when_idle(fiber: Fiber, link: Link, file: int) -> None:
 
 
 def run(engines: Engines, connection: socket.socket, task: Task, files: list[int]) -> None:
-    """Run a task's guest to completion, and report its exit to the node."""
+    """Run the guest that a task describes to completion, and report its exit to the node."""
     link = Link(connection)
     scheduler = SingleFiberScheduler(link)
     used = {"memory": 0, "output": 0}

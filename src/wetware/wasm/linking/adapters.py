@@ -103,7 +103,10 @@ def _signature(parameters: int) -> bytes:
 
 
 def find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
-    """Return the slots whose function has the wrong type, as (address, function, number of arguments)."""
+    """Return the function pointers that point to a function of the wrong type.
+
+    Each is returned as (address, function, number of arguments).
+    """
     pointers = read_pointers(library)
     found = []
     for slot, parameters in _Slots(library, pointers).find() if pointers else ():
@@ -118,7 +121,7 @@ def find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
 
 
 def adapt_functions(library: SharedLibrary, mismatches: Iterable[Sequence[int]] | None = None) -> int:
-    """Add an adapter for each slot whose function has the wrong type. Return the number of adapters.
+    """Add an adapter for each function pointer that has the wrong type. Return the number of adapters.
 
     `mismatches` is the result of `find_mismatches`, if that is already known.
     """

@@ -48,7 +48,8 @@ class _Block:
     Attributes:
         opcode: The instruction that opens it.
         type: Its block type, in binary form.
-        handler_depth: The number of handlers around it, which selects the local for its caught exception.
+        handler_depth: The number of exception handlers that enclose the block. This number selects the local
+            variable that holds the caught exception.
         clauses: The tag that each clause of a `try` catches; None for `catch_all`.
         clause: The index of the clause that is being read; -1 in the body.
         rethrown: The indices of the clauses whose exception is thrown again.
@@ -173,7 +174,7 @@ class _Reader:
         return None
 
     def _label(self) -> int:
-        """Read a label, and return the position of its block among the open ones."""
+        """Read a label, and return the position of its block among the currently open blocks."""
         position = len(self._open) - 1 - self._cursor.unsigned()
         if position < 0:
             raise self._cursor.malformed_error("branches to a label that does not exist")

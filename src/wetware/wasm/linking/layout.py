@@ -166,7 +166,10 @@ class Layout:
         return missing
 
     def _import_own_tags(self, library: SharedLibrary) -> None:
-        """Replace the tags that a library defines by imports, which have the same indices (invariant 3)."""
+        """Replace a library's own exception tags with imported tags that have the same indices.
+
+        See invariant 3 in the module docstring.
+        """
         names = {index: name for name, (kind, index) in library.exports.items() if kind == TAG}
         for index, description in enumerate(library.tags, len(library.imported(TAG))):
             name = names.get(index, f"{index} of {library.name}")

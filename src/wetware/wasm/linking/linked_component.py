@@ -74,7 +74,9 @@ def linker_digest() -> bytes:
 
 
 class Analysis(TypedDict):
-    """The rewrites that a library needs. Finding them is slow, so the extras ship them.
+    """The rewrites that a library needs.
+
+    The analysis is slow, so wetware's optional packages (extras) include precomputed results.
 
     Attributes:
         legacy_exceptions: Whether the library uses the legacy encoding of exceptions.
@@ -101,7 +103,10 @@ def analyse(name: str, content: bytes) -> Analysis:
 def _prepare_libraries(
     interpreter: Interpreter, contents: Mapping[str, bytes], analyses: Mapping[str, Analysis]
 ) -> list[SharedLibrary]:
-    """Parse and rewrite the libraries. Return a list of the required support libraries, then these ones."""
+    """Parse and rewrite libraries.
+
+    The returned list has the required support libraries first, followed by the libraries in `contents`.
+    """
     libraries = [SharedLibrary.read(_SUPPORT, _support_library(_SUPPORT))]
     libraries += (SharedLibrary.read(name, content) for name, content in contents.items())
     libcxx = SharedLibrary.read(_LIBCXX, _support_library(_LIBCXX))
@@ -128,8 +133,9 @@ def link(
     Args:
         component: The interpreter's component.
         interpreter: The interface of its core module.
-        libraries: The libraries by name, which is also the path by which `dlopen` finds each.
-        analyses: Trusted results of `analyse`, by `analysis_key`. They only save time.
+        libraries: The libraries by name. A library's name is also the path that is passed to `dlopen`.
+        analyses: Trusted results of `analyse`, by `analysis_key`. Passing them is optional, and only saves
+            time.
 
     Raises:
         UnlinkableError: A library has an unsupported structure, or an unresolved symbol.

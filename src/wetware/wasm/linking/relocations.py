@@ -34,7 +34,7 @@ class Pointer(NamedTuple):
 
 
 def read_pointers(library: SharedLibrary) -> dict[int, Pointer]:
-    """Return a library's pointers by their offset in its data. Raises `UnlinkableError`."""
+    """Return the pointers in a library's data, keyed by their offset. Raises `UnlinkableError`."""
     found: dict[int, Pointer] = {}
     if RELOCATE in library.exports:
         _run(library, library.exports[RELOCATE][1], found, set())

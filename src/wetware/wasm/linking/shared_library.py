@@ -101,7 +101,7 @@ class SharedLibrary:
     # --- reading
     @classmethod
     def read(cls, name: str, source: Buffer, *, interface: bool = False) -> SharedLibrary:
-        """Parse a library or, with `interface`, only the imports and exports of any module.
+        """Parse a library. If `interface` is true, accept any module, and parse only its imports and exports.
 
         Raises `UnlinkableError`, and the errors of `Cursor`.
         """
@@ -121,7 +121,7 @@ class SharedLibrary:
         return library
 
     def _check_indices(self) -> None:
-        """Check every index outside the code, so that later steps can look them up without a check."""
+        """Validate all indices outside the code section, so that later steps need not validate them."""
         counts = {kind: len(self.imported(kind)) for kind in (FUNCTION, TABLE, MEMORY, GLOBAL, TAG)}
         for kind, own in ((FUNCTION, self.functions), (GLOBAL, self.globals), (TAG, self.tags)):
             counts[kind] += len(own)
@@ -297,7 +297,7 @@ class SharedLibrary:
 
     # --- writing
     def encoded(self) -> bytes:
-        """Encode the module without its data, which the memory image already has."""
+        """Encode the module without its data segments, because the memory image already contains them."""
         imports = [
             name_bytes(each.module) + name_bytes(each.name) + bytes([each.kind]) + each.description
             for each in self.imports

@@ -35,7 +35,7 @@ def floor_check(pointer: int, floor: int, size: int, overflow: int) -> bytes:
 
 
 def add_stack_checks(library: SharedLibrary) -> None:
-    """Check the stack pointer wherever the library lowers it.
+    """Insert a stack overflow check wherever the library's code decreases the stack pointer.
 
     Raises `MalformedModuleError` or `UnknownInstructionError` if the code is corrupt.
     """

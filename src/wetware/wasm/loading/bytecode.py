@@ -61,7 +61,8 @@ class BytecodeCache:
 
         Raises:
             CidMismatchError: `claimed` is not the CID of these bytes. Nothing was stored.
-            LimitError: It would not fit even after evicting all unpinned programs. Nothing was evicted.
+            LimitError: The program would not fit even after evicting all unpinned programs. Nothing was
+                evicted.
         """
         bytecode = bytes(bytecode)
         cid = Cid.of(bytecode)
@@ -79,7 +80,7 @@ class BytecodeCache:
         return cid
 
     def get(self, cid: Cid) -> bytes | None:
-        """Return the program's bytes, or None if it is not cached. Counts as a use."""
+        """Return the program's bytes, or None if it is not cached. This marks the entry as recently used."""
         with self._lock:
             if pinned := self._pinned.get(cid):
                 return pinned.bytecode

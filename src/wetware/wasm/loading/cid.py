@@ -136,7 +136,7 @@ def _from_base32(digits: str) -> bytes:
 
 
 def _describe_invalid_cid(binary: bytes) -> str:
-    """Describe the first deviation from the accepted binary form."""
+    """Describe the first problem that makes the bytes an invalid binary CID."""
     if binary[:2] == b"\x12\x20":
         return "this is a CID of version 0; programs have version 1"
     if binary[:1] != b"\x01":

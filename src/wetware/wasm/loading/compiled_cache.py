@@ -102,7 +102,7 @@ class CompiledCache:
         self._bytes_since_listing = 0  # bytes written since then
 
     def find(self, key: str) -> Path | None:
-        """Return the path of a verified entry, or None. Counts as a use.
+        """Return the path of a verified entry, or None. This marks the entry as recently used.
 
         Another process may remove the entry at any time afterwards; `load` handles that.
         """
@@ -159,7 +159,7 @@ class CompiledCache:
     def _restore(self) -> bool:
         """Recreate a removed directory and its secret.
 
-        Returns True if another process wrote a new secret first, which is used from now on.
+        Returns True if another process has already written a new secret. This cache then uses the new secret.
         """
         before = self._secret
         with contextlib.suppress(LocalError):

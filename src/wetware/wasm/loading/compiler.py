@@ -72,9 +72,9 @@ class Compiler:
     Args:
         engine: The engine.
         cache: The cache for compiled programs; None for no cache.
-        seconds: The timeout for programs from guests and peers; by default that of `UNTRUSTED_LIMITS`.
-        memory_bytes: The memory limit for compiling such programs; by default that of `UNTRUSTED_LIMITS`.
-        own_seconds: The timeout for all other programs; by default that of `TRUSTED_LIMITS`.
+        seconds: The timeout for programs from guests and peers; the default comes from `UNTRUSTED_LIMITS`.
+        memory_bytes: The memory limit for compiling such programs; the default comes from `UNTRUSTED_LIMITS`.
+        own_seconds: The timeout for all other programs; the default comes from `TRUSTED_LIMITS`.
         unhurried: Whether this is background work that no program waits for.
     """
 
@@ -98,7 +98,7 @@ class Compiler:
     def for_interpreters(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
         """Return a compiler for Python interpreters.
 
-        The timeout for ordinary programs does not apply to it.
+        That compiler ignores the timeout for ordinary programs.
         """
         seconds, memory_bytes = self._foreign_limits
         longest = max(INTERPRETER_TIMEOUT_SECONDS, seconds or 0.0, self._own_seconds or 0.0)

@@ -126,11 +126,11 @@ def untrusted_limits(seconds: float | None = None, memory_bytes: int | None = No
 
 
 class CompileLimitError(LimitError):
-    """Compiling took too long or too much memory and was stopped."""
+    """A compilation was stopped because it took too long or used too much memory."""
 
 
 class CompileProcesses:
-    """The child processes of one node; `close` ends them.
+    """The compiler subprocesses of one node. Call `close` to end them.
 
     Test: `test_compiling.py`.
     """
@@ -171,7 +171,7 @@ class CompileProcesses:
             code_bytes: The module's code size, for `progress`; 0 if unknown.
 
         Raises:
-            InvalidModuleError: The compiler rejected the module; the message is the compiler's.
+            InvalidModuleError: The compiler rejected the module; the error has the compiler's message.
             CompileLimitError: A limit was reached: "compile-seconds", "compile-memory" or "compile-cpu".
             BrokenError: The child could not start, or exited without a reply.
         """

@@ -40,7 +40,10 @@ _TEXTS: Final = (
 
 
 def describe_file_type(head: bytes) -> str | None:
-    """Describe a non-WebAssembly file from its first bytes, with advice. Return None if it is unknown."""
+    """Identify a non-WebAssembly file from its first bytes, and return a description with advice.
+
+    Return None if the file type is unknown.
+    """
     for magic, what in _MAGICS:
         if head.startswith(magic):
             return what

@@ -126,7 +126,10 @@ def _prefixed_opcode_patterns() -> Iterator[bytes]:
 
 
 class _Patterns:
-    """The regular expressions. They are compiled lazily, because that takes longer than a short run."""
+    """The regular expressions that match instructions.
+
+    They are compiled on first use, because compiling them takes longer than running a short program.
+    """
 
     def __init__(self) -> None:
         one = b"|".join(

@@ -78,7 +78,7 @@ class NotRunnableError(LocalError):
     """The bytes are not a program that can run here.
 
     Attributes:
-        problems: All the reasons. The message has the first.
+        problems: All reasons why the program cannot run. The error message states the first reason.
     """
 
     def __init__(self, problems: list[Exception]) -> None:
@@ -360,7 +360,7 @@ class Loader:
         return self._interpreters
 
     def _drop_programs_of(self, runner: Runner) -> None:
-        """Drop the programs of a replaced interpreter, so that they are reloaded from their bytes."""
+        """Evict the programs that use a replaced interpreter, so that they are reloaded from their bytes."""
         for cid, program in list(self._programs.items()):
             if getattr(program, "runner", None) is runner:
                 self._loaded_bytes -= self._programs.pop(cid).size
@@ -389,7 +389,7 @@ class Loader:
 
     @property
     def worker_codes(self) -> WorkerCodes:
-        """Programs compiled for workers."""
+        """The cache of programs that were compiled for isolated worker processes."""
         if self._worker_codes is None:
             from wetware.wasm.isolation.code import WorkerCodes
 
@@ -430,7 +430,8 @@ async def program_bytes(source: Source) -> bytes:
 
     Raises:
         NotFoundError: The file does not exist.
-        NotRunnableError: The text is not a module, the folder is not a program, or the file is not regular.
+        NotRunnableError: The text is not a module, the folder is not a program, or the path is not a regular
+            file.
         LimitError: It is larger than a node accepts.
     """
     if not isinstance(source, bytes):

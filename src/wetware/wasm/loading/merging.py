@@ -369,7 +369,7 @@ class _ModuleMerger:
         return found
 
     def _number(self, item: Item) -> int:
-        """Return the value of a global that a part exports."""
+        """Return the value of a global that one of the input modules exports."""
         place = self._resolve(item.part, GLOBAL, self.parts[item.part].exports[str(item.name)][1])
         return self._value(place.part, self.parts[place.part].globals[place.number][1])
 
@@ -392,7 +392,7 @@ class _ModuleMerger:
 
     # --- code
     def _find_changed(self, number: int, part: Part) -> None:
-        """Record the globals that a part's code modifies."""
+        """Record the globals that an input module's code modifies."""
         run, other = skip_pattern(frozenset((_GLOBAL_SET,))), GrowthFinder()
         for start, end in part.bodies:
             cursor = _cursor_after_locals(part.data, start, end)
@@ -407,7 +407,7 @@ class _ModuleMerger:
                     _skip_unaffected(part.data, cursor, other)
 
     def _bodies(self, number: int, part: Part) -> Iterator[bytes]:
-        """Yield a part's functions, rewritten with the merged module's indices."""
+        """Yield an input module's functions, rewritten with the merged module's indices."""
         data, run, other = part.data, skip_pattern(_RENUMBERED_OPCODES), GrowthFinder()
 
         @cache

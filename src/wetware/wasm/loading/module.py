@@ -99,7 +99,7 @@ SECTION_ORDER = (1, 2, 3, 4, 5, 13, 6, 7, 8, 9, 12, 10, 11)
 
 
 class ModuleTooLargeError(LimitError):
-    """The module, or one of its counts, is larger than what this node accepts."""
+    """The module is larger, or declares more items of some kind, than this node accepts."""
 
 
 class ModuleKind(Enum):
@@ -129,7 +129,7 @@ class Import:
 class Export:
     """An export of a module.
 
-    `index` is an index into a space in which imported items come first. Only functions have a `type`.
+    `index` counts the items of the same kind, with imported items first. Only functions have a `type`.
     """
 
     name: str

@@ -93,9 +93,9 @@ _WAT_SOURCE: Final = f"""(module (import "" "" (func $write {_SIGNATURE}))
 
 @cache
 def _body() -> bytes:
-    """Return the code of the buffering function, cut off before the function index of its last call.
+    """Return the code of the buffering function, up to the opcode of its final `call` instruction.
 
-    That call goes to `fd_write`, whose index differs between modules.
+    The operand is omitted, because it is the function index of `fd_write`, which differs between modules.
     """
     from wetware.wasm.engine import wat_to_wasm
 

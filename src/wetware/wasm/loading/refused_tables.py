@@ -40,7 +40,7 @@ _Body = tuple[int, int, list[Growth]]  # start (at the size field), end, and gro
 
 
 def report_refused_table_growth(bytecode: bytes) -> bytes:
-    """Rewrite a module, or a component's core modules, to report refused table growth."""
+    """Rewrite a module, or a component's core modules, to report when a `table.grow` is denied."""
     if not _TABLE_GROW_PATTERN.search(bytecode):
         return bytecode
     data = view_of(bytecode)

@@ -77,7 +77,7 @@ class MemoryType:
     Attributes:
         minimum: The initial size in pages.
         maximum: The declared maximum in pages, or None.
-        is_64: Whether addresses, and so the operands of growth, are 64 bits wide.
+        is_64: Whether addresses, including the operands of `memory.grow`, are 64 bits wide.
         shared: Whether threads may share it.
         page_size: The page size in bytes; 65536 unless the module chose another.
     """
@@ -108,7 +108,7 @@ class TableType:
         element: The element type.
         minimum: The initial number of elements.
         maximum: The declared maximum number of elements, or None.
-        is_64: Whether indices, and so the operands of growth, are 64 bits wide.
+        is_64: Whether indices, including the operands of `table.grow`, are 64 bits wide.
         element_binary: `element` as the module encodes it.
     """
 
@@ -136,7 +136,7 @@ def read_value_type(cursor: Cursor) -> str:
 
 
 def read_function_type(cursor: Cursor) -> FuncType:
-    """Read a function type, after its form byte."""
+    """Read a function type. The caller has already read the byte that identifies the kind of type."""
     return FuncType(_value_types(cursor), _value_types(cursor))
 
 

@@ -121,9 +121,9 @@ def _skip_block_type(cursor: Cursor) -> bool:
 
 
 def _body_for_copying(data: Buffer, begin: int, end: int) -> bytes | None:
-    """Return a loop's body rewritten for copying, or None if it cannot be copied.
+    """Return a loop's body in a form that can be repeated, or None if the loop cannot be unrolled.
 
-    Branches out of the loop are adjusted for the two extra labels.
+    Branches out of the loop are adjusted for the two labels that unrolling adds.
     """
     ordinary = skip_pattern(_STRUCTURE_OPCODES | _BRANCH_OPCODES).match
     cursor = Cursor(data, begin, end, "a loop")

@@ -57,7 +57,7 @@ def without_native_code(wheel: Path, into: Path) -> Path:
 
 
 def newest_of(name: str, places: Iterable[Path]) -> Path | None:
-    """Return the package's wheel whose file name sorts last, among the given wheels and directories."""
+    """Search the given wheels and directories for a package, and return the wheel whose name sorts last."""
     found = [wheel for place in places for wheel in ([place] if place.is_file() else place.glob("*.whl"))]
     mine = [wheel for wheel in found if normalized(wheel.name.split("-")[0]) == name]
     return max(mine, key=lambda wheel: wheel.name, default=None)

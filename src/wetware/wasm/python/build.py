@@ -26,7 +26,8 @@ class BuiltProgram:
     """A built program.
 
     Attributes:
-        content: The bytes of the archive. They depend only on the files and the packages.
+        content: The bytes of the archive. The bytes are reproducible: they depend only on the files and the
+            packages.
         files: The number of files in the archive.
         wheels: The packages in the archive.
     """
@@ -47,7 +48,8 @@ def build(
     """Build the program at `path`, a file or a folder with a `__main__.py`.
 
     If `links` is given, or a folder `wheels` is next to `__main__.py`, the package index is not used. The
-    program then gets its declared packages and their dependencies, or all of `wheels` if it declares none.
+    program then gets its declared packages and their dependencies, or, if it declares no packages, all wheels
+    in that folder.
 
     Args:
         path: The program.
@@ -90,8 +92,8 @@ def build(
 def _may_need_compression(program: Mapping[str, bytes], wheels: Sequence[Wheel]) -> bool:
     """Return whether a program may need the `bz2` and `lzma` modules.
 
-    It may if it has native modules, or if its source or file names mention those formats (rules 1 and 2 in
-    `compression.py`).
+    That is the case if the program has native modules, or if its source or file names mention those formats
+    (rules 1 and 2 in `compression.py`).
     """
     sources = (content.decode("latin-1") for name, content in program.items() if name.endswith(".py"))
     native = any(is_library(name, content) for wheel in wheels for name, content in wheel.files.items())

@@ -35,8 +35,8 @@ def is_mentioned(text: str) -> bool:
 def with_compression(packages: Iterable[_Package]) -> list[_Package | str]:
     """Return `packages` with `wetware-compression` added.
 
-    Nothing is added if that package is not installed, or if one of `packages` has native modules, which
-    brings in compression anyway.
+    Nothing is added if that package is not installed, or if one of `packages` has native modules, because the
+    compression modules are then included anyway.
     """
     from wetware.wasm.python import data_package
 

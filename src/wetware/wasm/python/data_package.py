@@ -51,14 +51,17 @@ _SIMPLE_REQUIREMENT: Final = re.compile(r"\s*([\w.-]+)\s*(?:>=\s*(\d+(?:\.\d+)*)
 
 
 def folders(kind: str) -> list[Path]:
-    """Return the installed folders of one kind, such as `WHEELS`. Extras can be in different locations."""
+    """Return the folders of one kind, such as `WHEELS`, that wetware's installed extras provide.
+
+    There can be several such folders, because extras can be installed in different locations.
+    """
     found = find_spec(NAME)
     roots = () if found is None else found.submodule_search_locations or ()
     return [path for root in roots if (path := Path(root, kind)).is_dir()]
 
 
 def folder() -> Path | None:
-    """Return a folder of the installed package, or None if no extra is installed."""
+    """Return one directory of the package that wetware's extras install, or None if there is no extra."""
     return next((place.parent for place in folders(WHEELS)), None)
 
 

@@ -59,7 +59,7 @@ class DeclaredDependencies:
     Attributes:
         source: The file that declares them; None if the program declares none.
         folder: The folder against which relative paths in that file are resolved.
-        requirements: The requirements in pip's syntax; empty if pip reads `source` itself.
+        requirements: The requirements in pip's syntax; empty if `source` is passed to pip directly.
         wheels: The wheels next to the program.
         ignored: One message for each unsupported declaration.
     """
@@ -72,7 +72,7 @@ class DeclaredDependencies:
 
 
 def is_index_requirement(requirement: str) -> bool:
-    """Return whether a requirement names an index package, rather than a URL, file or option."""
+    """Return whether a requirement is a package from an index such as PyPI, not a URL, file or option."""
     named, _, marker = requirement.partition(";")
     return (
         not _ARCHIVE.search(named)

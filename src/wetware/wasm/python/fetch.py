@@ -88,7 +88,7 @@ def fetch(
     Args:
         needed: The packages that the program declares.
         into: The directory for the wheels.
-        links: Wheels and directories of wheels to use instead of the index.
+        links: Wheels and directories of wheels to use instead of the package index.
         say: Called with each progress message.
         index_only: Whether to reject requirements given as URLs, even in dependencies.
 
@@ -96,7 +96,7 @@ def fetch(
         MissingPipError: pip is not installed.
         NativeCodeError: A package has no pure-Python wheel.
         BundleError: pip cannot provide the packages; the message says why.
-        BrokenError: The index is unreachable.
+        BrokenError: The package index is unreachable.
     """
     # A package of that name in the index would not be ours.
     options = [f"{guest_pip.LOCAL}{COMPRESSION}", *[guest_pip.INDEX_ONLY] * index_only]

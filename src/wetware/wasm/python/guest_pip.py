@@ -75,7 +75,10 @@ def _refuse_sources(*, index_only: bool) -> None:
 
 
 def _skip_index_for(names: set[str]) -> None:
-    """Stop pip from reading these packages' index pages. A large page, such as numpy's, takes seconds."""
+    """Stop pip from looking up the given packages in the package index.
+
+    Reading the index page of a package with many files, such as numpy, takes seconds.
+    """
     with contextlib.suppress(ImportError, AttributeError):  # another pip is only slower
         scope: Any = importlib.import_module("pip._internal.models.search_scope").SearchScope
         locations = scope.get_index_urls_locations

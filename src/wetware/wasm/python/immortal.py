@@ -22,10 +22,12 @@ _MAX_MORTAL_REFCOUNT: Final = 1 << 24
 
 
 def make_immortal(memory: bytearray) -> int:
-    """Make the objects that `guest/runner/permanent_objects.py` listed immortal, and return their number.
+    """Mark Python objects as immortal, and return how many were marked.
 
-    The list also names bytecode instructions. If those instructions are not found in the memory, nothing is
-    changed, because a wrong list would corrupt the interpreter.
+    The list of objects comes from `guest/runner/permanent_objects.py`.
+
+    That list also contains bytecode instructions. If those instructions are not found in the memory, nothing
+    is changed, because a wrong list would corrupt the interpreter.
     """
     at = memory.find(MARK)
     if at < 0:

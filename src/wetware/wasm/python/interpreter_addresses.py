@@ -107,7 +107,7 @@ def find_gil(image: bytes | bytearray) -> tuple[int, int, int]:
 def find_interpreter_addresses(image: bytes | bytearray) -> InterpreterAddresses | None:
     """Find the interpreter's addresses in a memory image.
 
-    Return None unless the image is of CPython 3.14 with wetware's runner.
+    Return None unless the image was taken from wetware's build of CPython 3.14.
     """
     runtime, printed = image.find(_DEBUG_OFFSETS_COOKIE), image.find(_OUTPUT_MARKER)
     if runtime < 0 or not _OUTPUT_MARKER_OFFSET <= printed <= len(image) - _OUTPUT_BUFFER_BYTES:

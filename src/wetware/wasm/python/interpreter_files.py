@@ -58,7 +58,7 @@ class Parts:
     """The parts of an interpreter other than its native code.
 
     Attributes:
-        code: The component's CID, by which the native code is found.
+        code: The component's CID, which is the lookup key for the native code.
         memories, tables: The memories and tables that the core modules define.
         image: The initial content of the memory.
         landmarks: The addresses in that memory that the host accesses.

@@ -66,7 +66,7 @@ class Interpreters:
 
     @property
     def progress(self) -> float | None:
-        """Return the completed fraction of the compilation that a program waits for, or None if unknown."""
+        """Return the progress, from 0 to 1, of the compilation that a program is waiting for, or None."""
         return self._checked[0].progress
 
     async def with_modules(self, libraries: Mapping[str, bytes]) -> Runner:
@@ -99,7 +99,7 @@ class Interpreters:
     async def _recompile_without_bounds_checks(
         self, checked: Runner, compiler: Compiler, linkage: ComponentLinkage
     ) -> None:
-        """Compile the standard interpreter without bounds checks, and use that code for later processes.
+        """Recompile the standard interpreter without explicit memory bounds checks, for later processes.
 
         See invariant 2 in the module docstring.
         """

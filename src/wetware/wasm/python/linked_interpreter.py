@@ -82,7 +82,7 @@ async def _link(base: Path, libraries: Mapping[str, bytes], path: Path) -> Units
 
 
 def prune(directory: Path, used: Path, suffix: str, max_entries: int) -> None:
-    """Mark an entry of a cache directory as used, and remove the least recently used ones.
+    """Mark an entry of a cache directory as used, and remove the least recently used entries.
 
     Args:
         directory: The directory. An entry's files share a name, with different suffixes.

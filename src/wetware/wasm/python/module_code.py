@@ -96,8 +96,8 @@ class ModuleCode:
         key: The key of the program's cache entry.
         start: Starts a compiler process, given its CPU limit in seconds and, for isolation, the worker code.
             Raises `LimitError`.
-        active: A set that holds this object while it needs closing.
-        files: The program's files in the engine's form (bytes as text, in UTF-8).
+        active: A set that contains this object for as long as `close` still has to be called.
+        files: The program's files as they are passed to the engine (bytes encoded as UTF-8 text).
 
     Attributes:
         isolated: The worker code, once any process of the program is isolated. Compilation is then isolated

@@ -36,7 +36,7 @@ class PipOutput:
         replaceable: The packages that can be used without their native code.
 
     Attributes:
-        is_futile: Whether pip's further work is futile (invariant 2).
+        is_futile: Whether it is pointless to let pip continue (invariant 2 in the module docstring).
     """
 
     def __init__(self, say: Callable[[str], object], replaceable: Collection[str] = ()) -> None:

@@ -98,7 +98,7 @@ def _is_snippet_runner(main: bytes) -> bool:
 
 
 def _files_to_load(files: Sequence[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
-    """Return all files, but with content only for the main module and the smallest sources.
+    """Return all files, but include the content only of the main module and the smallest source files.
 
     The guest reads data files through its file system.
     """
@@ -119,11 +119,11 @@ def _result_of(fiber: Guest) -> tuple[int, bool] | None:
 
 
 class PythonProgram(InstanceProgram):
-    """A runnable program made from a bundle.
+    """A runnable Python program, created from a bundle (a zip archive of the program's files).
 
     Attributes:
         runner: The interpreter.
-        encoded: The names and contents of the files, in the engine's form.
+        encoded: The names and contents of the files, encoded as text for the engine.
         modules: The compiled code of the modules; None if the node does not cache it.
     """
 
@@ -205,7 +205,10 @@ class PythonProgram(InstanceProgram):
         return tree
 
     def initial_memory_charge(self, memory: int) -> tuple[int, int]:
-        """Return the bytes charged at spawn. Only the part of the image that a process modifies counts."""
+        """Return the bytes that are charged when a process is spawned.
+
+        The memory image is shared, so a process is charged only for the part that it modifies.
+        """
         own = super().initial_memory_charge(memory)[1] - (self._image.size - ESTIMATED_DIRTY_BYTES)
         return own, own  # no program makes the interpreter's tables grow
 
@@ -353,8 +356,8 @@ class PythonProgram(InstanceProgram):
     def abnormal_exit_reason(self, fiber: Guest, reason: ExitReason) -> ExitReason:
         """Return the final exit reason of a process.
 
-        Here, a refused memory request is blamed only if the process ended abnormally. `outcome` handles
-        normal exits.
+        This method reports a denied memory request as the cause only if the process ended abnormally.
+        `outcome` handles normal exits.
         """
         fiber.refused_memory = fiber.refused_memory and not isinstance(reason, Exited)
         if isinstance(reason, Trapped) and reason.message.startswith(UNCAUGHT_EXCEPTION):

@@ -47,7 +47,7 @@ class State:
         files: Its in-memory files.
         clock: Its monotonic clock, in nanoseconds.
         cpu_ns: The CPU time that it has used, in nanoseconds.
-        source: The file with the program, if that came with the state.
+        source: The file that contains the program, if the program was loaded together with the state.
         protocol: The `PROTOCOL_VERSION` of its interpreter.
     """
 

@@ -179,7 +179,7 @@ async def obtain(compiler: Compiler, linkage: ComponentLinkage) -> Runner:
     """Return the guest interpreter from the installed package or the cache, or else build it.
 
     Raises:
-        MissingBuilderError: The runner must be built, but componentize-py is not installed.
+        MissingBuilderError: The interpreter must be built, but componentize-py is not installed.
         BrokenError: The build failed.
     """
     files = await asyncio.to_thread(sources)
@@ -220,7 +220,7 @@ async def files(compiler: Compiler, linkage: ComponentLinkage) -> Path:
 
 
 def cache_path(folder: str, cid: Cid) -> Path | None:
-    """Return the path of a runner's component in the user's cache, or None if there is no cache."""
+    """Return the path of a guest interpreter's component in the cache, or None if there is no cache."""
     try:
         return private_directory(cache_root() / folder) / f"{cid}.wasm"
     except UnsafeDirectoryError as error:
@@ -240,7 +240,7 @@ async def make(
     Args:
         compiler: The node's compiler.
         linkage: The node's linkage for interpreters.
-        cid: The runner's name.
+        cid: The CID that identifies the interpreter.
         path: The path of its component; None if there is no cache.
         write: Writes its files, and returns the units to compile.
 
@@ -320,7 +320,7 @@ async def compiled(
 
 
 async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> Units:
-    """Build the runner from these sources and write its files, unless they exist."""
+    """Build the guest interpreter from these sources and write its files, unless the files exist."""
     if read_parts(path) is not None:
         with contextlib.suppress(OSError, ValueError, LookupError, LocalError):  # a corrupt file
             return await asyncio.to_thread(lambda: units_of(path.read_bytes()))
@@ -329,7 +329,7 @@ async def _write_runner_files(files: Mapping[str, bytes], path: Path) -> Units:
 
 @contextlib.asynccontextmanager
 async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
-    """Hold the build lock, so that processes do not build the same runner at the same time."""
+    """Hold the build lock, so that processes do not build the same interpreter at the same time."""
     with contextlib.ExitStack() as cleanup:
         if kept is not None:
             with contextlib.suppress(OSError):  # without a lock (a full disk, say), only time is lost
@@ -341,7 +341,7 @@ async def _build_lock(kept: Path | None) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def cached_units(cid: Cid) -> AsyncIterator[Units | None]:
-    """Yield an interpreter's cached compilation units, or None, while holding the build lock."""
+    """Hold the build lock, and yield an interpreter's compilation units, or None if it is not cached."""
     folders = PACKAGED, cache_root() / "runners", cache_root() / "linked"
     async with _build_lock(cache_root() / "runners" / f"{cid}-workers"):
         found = next((path for folder in folders if (path := folder / f"{cid}.wasm").is_file()), None)
@@ -350,7 +350,7 @@ async def cached_units(cid: Cid) -> AsyncIterator[Units | None]:
 
 # --- the source ---
 def sources() -> dict[str, bytes]:
-    """Return the runner's source files, by their paths in the builder's directory."""
+    """Return the guest interpreter's source files, keyed by their paths in the builder's directory."""
     check_installation()
     found = {"app.py": _RUNNER / "app.py", "guest.wit": _RUNNER / "guest.wit"}
     for path in (_PACKAGE / "__init__.py", _PACKAGE / "_moved.py", _PACKAGE / "errors.py"):
@@ -364,7 +364,7 @@ def sources() -> dict[str, bytes]:
 
 
 def cid_of(files: Mapping[str, bytes]) -> Cid:
-    """Return the CID that identifies the interpreter that the installed builder makes from these files."""
+    """Return the CID of the interpreter that the installed builder would produce from these files."""
     hasher = blake3()
     for part in (
         f"{_BUILDER} {_SERIES} {REWRITE_VERSION} {_LAYOUT_VERSION}".encode(),
@@ -458,7 +458,7 @@ async def _run_builder(directory: Path, output: Path) -> None:
 
 
 async def _watch_size(child: asyncio.subprocess.Process, directory: Path) -> LimitError:
-    """Kill the builder once it has written too much, and return the error."""
+    """Kill the builder process once it exceeds `MAX_BUILD_DISK_BYTES`, and return a `LimitError`."""
     while (used := await asyncio.to_thread(_size, directory)) <= MAX_BUILD_DISK_BYTES:  # noqa: ASYNC110 - as above
         await asyncio.sleep(_SIZE_POLL_SECONDS)
     child.kill()

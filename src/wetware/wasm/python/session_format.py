@@ -87,7 +87,8 @@ class Description:
         name: The name of its program (argument 0).
         memory: The size of its memory in bytes.
         pages: The location of the pages that differ from the interpreter's image, sorted by offset.
-        files: Its files. In the JSON, each content is replaced by its size, and the modes are separate.
+        files: Its files. The JSON form has each file's size instead of its content, and lists the file modes
+            separately.
         clock: Its monotonic clock, in nanoseconds.
         cpu_ns: The CPU time that it has used, in nanoseconds.
         limits: Its limits.
@@ -105,7 +106,7 @@ class Description:
 
 
 def pages_file(number: int) -> str:
-    """Return the path of a pages file in a session's blob."""
+    """Return the path, within a saved session's blob, of a file that holds memory pages."""
     return f"{PAGES}{number}"
 
 

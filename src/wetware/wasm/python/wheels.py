@@ -181,7 +181,7 @@ def _unpack(content: bytes) -> dict[str, bytes]:
 
 
 def _name_in_bundle(name: str) -> str | None:
-    """Return a wheel file's name in the bundle, or None if the file is omitted."""
+    """Return the name that a file from a wheel gets in the bundle, or None if the file is omitted."""
     top, _, rest = name.partition("/")
     if top.endswith(".data"):
         scheme, _, inner = rest.partition("/")

@@ -126,7 +126,7 @@ class Reader:
             waiting.wake()
 
     def notify_on_space(self, callback: Callable[[], None]) -> bool:
-        """Schedule `callback` on the loop for when the buffer is half empty.
+        """Arrange for `callback` to run on the event loop once the buffer is half empty.
 
         Returns False, and schedules nothing, if there is already space.
         """
@@ -248,7 +248,7 @@ class Writer:
         return self._ended
 
     def offer(self, claim: Callable[[], None]) -> None:
-        """Call `claim` when the guest first writes, or soon if bytes are already buffered."""
+        """Call `claim` when the guest first writes. If bytes are already buffered, schedule it now."""
         with self._lock:
             written = bool(self._buffer)
             if not written and not self._ended:
@@ -333,15 +333,16 @@ class Listener:
 
 
 class Channel:
-    """The host's end of the stream. Use it only from the event loop.
+    """The host's end of a byte stream between the host and a guest. Use it only from the event loop.
 
     Args:
-        connected: The initial value of the attribute.
+        connected: The initial value of the `connected` attribute.
         loop: A substitute that schedules callbacks if there is no event loop (`isolation/worker.py`).
 
     Attributes:
         reader, writer: The guest's ends.
-        connected: Whether the guest has its end: always for a stream, and once accepted for a listener.
+        connected: Whether the guest has its end of the channel. This is always true for a plain stream. For a
+            listening socket, it becomes true when the guest accepts the connection.
     """
 
     __slots__ = ("_closed", "_loop", "connected", "reader", "writer")
@@ -412,7 +413,7 @@ class Channel:
         return self.reader.size
 
     def on_space(self, call: Callable[[], None]) -> bool:
-        """Schedule `call` for when the buffer is half empty. Return False if there is space now."""
+        """Arrange for `call` to run once the buffer is half empty. Return False if there is space now."""
         return self.reader.notify_on_space(call)
 
     async def drain(self) -> None:

@@ -130,7 +130,10 @@ class Capture:
             self._start += excess
 
     def _release_readers(self) -> None:
-        """Wake all waiting readers. Each is woken only once for a burst of writes. Requires the lock."""
+        """Wake all waiting readers.
+
+        A burst of writes wakes each reader only once. The caller must hold the lock.
+        """
         if self._readers:
             readers, self._readers = self._readers, []
             with contextlib.suppress(RuntimeError):  # the loop is closed
@@ -149,12 +152,12 @@ class Capture:
             return taken
 
     async def peek(self, since: int, limit: int, *, wait: bool) -> tuple[int, bytes, bool]:
-        """Return retained bytes from an offset on, without consuming them.
+        """Return the retained bytes starting at an offset, without consuming them.
 
         Args:
             since: An offset in the whole stream.
             limit: The maximum number of bytes.
-            wait: Whether to wait if there are no bytes from `since` on.
+            wait: Whether to wait if there are no bytes at or after `since`.
 
         Returns:
             The offset of the first byte (later than `since` if that byte was dropped), the bytes, and whether

@@ -104,7 +104,7 @@ class SharedOutput:
                     self._loop.call_soon_threadsafe(self._loop.add_writer, self._descriptor, self._drain)
 
     def forget(self, owner: object, waiting: Waker | None) -> None:
-        """Forget an owner that has ended. The next writer starts a new line."""
+        """Forget a writing process that has ended. The next writer starts a new line."""
         with self._lock:
             if self._open_line is owner:
                 self._open_line = self
@@ -169,8 +169,9 @@ class LineOutput:
 
     Args:
         shared: The shared output.
-        owner: Identifies the writer of a line: one object for both streams of a process.
-        clean: The filter.
+        owner: An object that identifies the writer of a line. A process uses the same object for stdout and
+            stderr.
+        clean: The optional filter for the output.
     """
 
     __slots__ = ("_filter", "_owner", "_partial_line", "_shared", "_waiting", "filetype")

@@ -62,7 +62,8 @@ def modules(
         streams: The initial number of host streams, which have the lowest descriptors.
         directories: The number of granted directories, which are also open from the start.
         limit: The maximum number of open descriptors.
-        late: Whether descriptor 3 becomes the channel only once the guest uses it as one (invariant 2).
+        late: Whether the channel is attached to descriptor 3 only when the guest first uses that descriptor
+            as a channel (invariant 2 in the module docstring).
     """
     names = sorted(imported)
     reads = "fd_readdir" in imported
@@ -155,7 +156,10 @@ def _body(name: str, arguments: str, limit: int) -> str:
 
 
 def _readdir(ours: str, theirs: str, arguments: str) -> str:
-    """Return the body of `fd_readdir`, which serves entries from a complete listing (invariant 6)."""
+    """Return the WAT body of `fd_readdir`, which reads entries from a complete directory listing.
+
+    See invariant 6 in the module docstring.
+    """
     return f"""(local $errno i32)
         (local.set $errno {ours})
         (if (i32.ne (local.get $errno) (i32.const {abi.NOT_READ})) (then (return (local.get $errno))))
@@ -240,7 +244,10 @@ _RENUMBER: Final = f"""(local $errno i32) (local $from_ours i32) (local $to_ours
 
 
 def _may_open() -> str:
-    """Return the function that checks a file's type before it is opened (invariant 4)."""
+    """Return the WAT function that checks a file's type before the file is opened.
+
+    See invariant 4 in the module docstring.
+    """
     words = range(0, 64, 8)
     save = " ".join(f"(local.set $w{i} (i64.load offset={i} (local.get $at)))" for i in words)
     restore = " ".join(f"(i64.store offset={i} (local.get $at) (local.get $w{i}))" for i in words)

@@ -78,7 +78,7 @@ def _vectors(caller: Caller, pointer: int, count: int) -> list[tuple[int, int]]:
 def put(caller: Caller, output: Output, content: bytes) -> int | None:
     """Write to an output like `Output.write`, enforcing the process's output limit.
 
-    Raises `EndOfProcess` beyond the limit.
+    Raises `EndOfProcess` if the limit is exceeded.
     """
     if type(output) is Writer:  # the channel to the host does not count towards the limit
         return output.write(caller, content)

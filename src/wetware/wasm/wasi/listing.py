@@ -83,7 +83,7 @@ class Listing:
 
 
 class Listings:
-    """The listings of one process, by descriptor."""
+    """The cached directory listings of one process, keyed by descriptor."""
 
     __slots__ = ("_open",)
 

@@ -109,9 +109,10 @@ class WasiSetup:
 
         Args:
             context: The store's context.
-            reserved: The number of descriptors from 3 on that belong to host streams. Wasmtime numbers
-                directories from 3, so the first directory is opened that many extra times. A call that
-                reaches wasmtime under such a number then finds a directory that the guest has anyway.
+            reserved: The number of descriptors, starting at 3, that belong to host streams. Wasmtime also
+                assigns descriptors to directories starting at 3, so the first directory is opened that many
+                extra times. If a call with a reserved descriptor reaches wasmtime, it then accesses only a
+                directory that the guest was granted anyway.
         """
         config = capi.wasi_config_new()
         if self._argv:

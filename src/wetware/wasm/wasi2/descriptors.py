@@ -57,10 +57,12 @@ class Descriptor:
     Attributes:
         behind: For a granted directory, the descriptor of the same path in the in-memory tree, if any.
         failed: The error of a failed stream, which is kept until `sync` reports it.
-        blocking: Whether a pipe's calls wait. libc ignores `O_NONBLOCK` for everything but sockets.
-        cursor: The position that all its streams share; None if each has its own, as WASI specifies. libc has
-            one offset per descriptor, but does not tell its write stream what it has read, or the reverse.
-            Without this, a write after a read would overwrite the wrong bytes.
+        blocking: Whether reading from or writing to a pipe blocks. libc ignores `O_NONBLOCK` for everything
+            but sockets.
+        cursor: The position that all streams of the descriptor share; None if each stream has its own
+            position, as WASI specifies. libc has one offset per descriptor, but does not synchronize the
+            positions of its read stream and its write stream. Without a shared position, a write after a read
+            would overwrite the wrong bytes.
     """
 
     __slots__ = ("_users", "behind", "blocking", "cursor", "failed", "files", "flags", "number")
@@ -81,7 +83,7 @@ class Descriptor:
         return self.number in self.files.roots
 
     def input_stream(self, offset: int) -> InputStream:
-        """Return a stream that reads from an offset on."""
+        """Return a stream that reads the file, starting at an offset."""
         files = self.files
         if isinstance(files, FileTree) and (opened := files.opened(self.number)).node.kind == FILETYPE_FIFO:
             return PipeInput(self.hold(), files.pipes, opened)
@@ -92,7 +94,7 @@ class Descriptor:
         return InputStream(_FileInput(self.hold(), self._cursor_at(offset)), owned=True)
 
     def output_stream(self, offset: int | None) -> OutputStream:
-        """Return a stream that writes from an offset on, or appends if that is None."""
+        """Return a stream that writes starting at an offset, or that appends if the offset is None."""
         files = self.files
         if isinstance(files, FileTree) and (opened := files.opened(self.number)).node.kind == FILETYPE_FIFO:
             return PipeOutput(self.hold(), files.pipes, opened)
@@ -119,7 +121,7 @@ class Descriptor:
         return self
 
     def drop(self) -> None:
-        """Drop a reference, and close the file after the last one."""
+        """Drop a reference, and close the file if no reference remains."""
         self._users -= 1
         if not self._users:
             self.files.close(self.number)

@@ -43,7 +43,10 @@ _REQUIRED_FLAG: Final = {READ_LOCK: "read", WRITE_LOCK: "write"}
 
 
 def is_command(caller: Caller, path: str) -> bool:
-    """Return whether a path is a command. Only Python programs, which have a file tree, can send one."""
+    """Return whether a path encodes a file control command (see the module docstring).
+
+    Only Python programs can send such commands, because only they have an in-memory file tree.
+    """
     return MARKER in path and caller.handles.tree is not None
 
 
@@ -90,7 +93,10 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
 
 
 def _describe(at: Descriptor) -> str:
-    """Return JSON with what reopens an in-memory file after a snapshot: path, rights, lock and blocking."""
+    """Return the state that is needed to reopen an in-memory file after a snapshot, as JSON.
+
+    The state consists of the path, the read and write rights, the lock, and the blocking mode.
+    """
     if not isinstance(at.files, FileTree) or at.is_root:
         return "null"
     opened = at.files.opened(at.number)
@@ -112,7 +118,10 @@ def open_special(caller: Caller, at: Descriptor, request: str) -> Descriptor:
 
 
 class _LostFiles:
-    """The store of descriptors that only reserve their numbers. Every call except `close` fails."""
+    """A file store for placeholder descriptors, which only reserve a number.
+
+    Every call except `close` fails.
+    """
 
     roots = folders = ()
 

@@ -84,8 +84,9 @@ class Node:
         kind: The preview 1 file type.
         content: A file's or pipe's bytes, a folder's nodes by name, a link's target, or for a device a
             function that returns a given number of bytes.
-        mode: The permission bits. They restrict nothing, because a guest is root.
-        packed: A program file's content in the engine's form until the first access, then None.
+        mode: The permission bits. They are not enforced, because a guest runs as root.
+        packed: The content of one of the program's files, encoded as text for the engine. It becomes None
+            when the file is first accessed.
         names: The number of hard links.
         users: The number of open descriptors.
         version: The number of modifications.

@@ -183,7 +183,7 @@ class FileStore:
         roots: The descriptors of the granted directories, in order.
         folders: The other descriptors that are directories.
         refused: The number of opens that failed because of the descriptor limit.
-        umask: The permission bits that new files lack, besides those in the node's own umask.
+        umask: The permission bits that are cleared on new files, in addition to the node's own umask.
     """
 
     __slots__ = (
@@ -276,7 +276,7 @@ class FileStore:
 
     # --- descriptors ---
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
-        """Open a file or directory by its path below an open directory; flags are preview 1's `oflags`."""
+        """Open a file or directory by its path below an open directory; the flags are WASI's `oflags`."""
         if self._free <= 0:
             self.refused += 1
             raise FileError(abi.EMFILE)
@@ -346,7 +346,7 @@ class FileStore:
         return self._cache_stat(Stat((*fields, mode)), descriptor, lookup, path)
 
     def _cache_stat(self, found: Stat, descriptor: int, lookup: int | None, path: str | None) -> Stat:
-        """Cache a file's metadata for `identity`. `lookup` is None if the file is not a followed link."""
+        """Cache a file's metadata for `identity`. `lookup` is None unless a symbolic link was followed."""
         self._last_stat = time.monotonic_ns(), (descriptor, lookup, path), found
         return found
 
@@ -412,7 +412,7 @@ class FileStore:
 
     # --- modes and locks (`host_files.py`) ---
     def _host_file(self, descriptor: int, errno: int) -> HostFiles:
-        """Return the second descriptors, or raise `FileError` with `errno` if this file has none."""
+        """Return the `HostFiles`, or raise `FileError` with `errno` if it has no descriptor for the file."""
         if not self._host.is_verified(descriptor) and self.stat(descriptor).mode is None:
             raise FileError(errno)
         self._last_stat = None
@@ -435,12 +435,12 @@ class FileStore:
             self._free -= 1
 
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Change the permission bits of an open file, or of the file at a path below it."""
+        """Change the permission bits of an open file, or of a file at a path relative to it."""
         with self._opened(descriptor, path) as file:
             self._host_file(file, abi.ENOTSUP).set_mode(file, mode)
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Apply the mode given to `open` if that created the file, or to `mkdir` if a path is given."""
+        """Set the mode of a file that `open` has just created or, given a path, of a new directory."""
         if path is None and descriptor not in self._created:
             return
         # As on Linux, creating a file succeeds on a file system without permission bits.
@@ -498,9 +498,9 @@ class FileStore:
             self.set_creation_mode(directory, 0o777, path)
 
     def _database_of_lock(self, directory: int, path: str) -> int | None:
-        """Return the open SQLite database that a new directory `NAME.lock` locks, if any.
+        """Return the open SQLite database `NAME` for which `NAME.lock` is the lock directory, if any.
 
-        SQLite locks in this way in other programs for WASI, and in sessions saved by earlier versions.
+        SQLite uses lock directories in other WASI programs, and in sessions saved by earlier versions.
         """
         if self._uses_lock_directories and path.endswith(_LOCK) and directory in self.roots:
             for descriptor, opened in self._paths.items():
@@ -511,7 +511,10 @@ class FileStore:
         return None
 
     def _lock_database(self, descriptor: int, kind: int) -> bool:
-        """Mirror a lock directory as the range lock that other SQLites respect. Return False if busy."""
+        """Take or release the byte-range lock that corresponds to an SQLite lock directory.
+
+        Other SQLite processes respect that byte-range lock. Return False if another process holds the lock.
+        """
         try:
             if descriptor in self._paths:
                 self._host_file(descriptor, ENOLCK).lock_range(descriptor, kind, *_SQLITE_LOCK_BYTES)

@@ -59,14 +59,14 @@ class FileTree:
     """The in-memory file tree of one process.
 
     Args:
-        space: The space of the root folder.
+        space: The `Space` (size limit and write permission) of the root folder.
         reserve: Charges bytes to the process's memory, or releases them if negative. Returns False if
             refused.
 
     Attributes:
         roots: The preopened descriptors.
         places: The path of each root, and whether it is writable.
-        umask: The permission bits that new files lack.
+        umask: The permission bits that are cleared on new files.
         pipes: The state of the process's pipes.
     """
 
@@ -90,12 +90,12 @@ class FileTree:
 
     # --- the whole tree
     def new_folder(self, space: Space) -> Node:
-        """Create an empty folder in a space, for mounting."""
+        """Create an empty folder that belongs to the given `Space`, to be passed to `mount`."""
         self._inodes += 1
         return Node(space, self._inodes, abi.FILETYPE_DIRECTORY, {}, time.time_ns())
 
     def mount(self, path: str, node: Node) -> None:
-        """Mount a node at a path, creating missing parent folders in the node's space."""
+        """Mount a node at a path, creating missing parent folders in the node's `Space`."""
         *folders, name = posixpath.normpath(f"/{path}").strip("/").split("/")
         above = self._top
         for each in folders:
@@ -130,7 +130,7 @@ class FileTree:
         return found
 
     def saved(self) -> list[SavedFile]:
-        """Return the content of all writable spaces for `restore`, with folders before their children."""
+        """Return all entries of the tree's writable parts for `restore`, each folder before its children."""
         found: list[SavedFile] = []
         for number, (place, writable) in zip(self.roots, self.places, strict=True):
             top = f"{place.strip('/')}/".lstrip("/")
@@ -170,11 +170,14 @@ class FileTree:
         }
 
     def space_at(self, path: str) -> Space:
-        """Return the space that a path belongs to. Raises `FileError`."""
+        """Return the `Space` (mounted part of the tree) that contains a path. Raises `FileError`."""
         return self._existing_node(_ROOT, path, 1).space
 
     def path_of(self, descriptor: int) -> str:
-        """Return an open file's path as `saved` names it, or "" if it is not in this tree."""
+        """Return the path of an open file, or "" if the file is not in this tree.
+
+        The path has the same form as the paths that the `saved` method returns.
+        """
         opened = self._open[descriptor]
         path = current_path(opened)
         if path is None:
@@ -207,7 +210,7 @@ class FileTree:
     def _charge(self, space: Space, content: int, entries: int = 0) -> None:
         """Charge bytes of content and a number of entries to the process. Negative values release them.
 
-        Raises `FileError` if the space or the process's memory is full.
+        Raises `FileError` if the size limit of the `Space` or the process's memory limit would be exceeded.
         """
         if content > 0 and space.size is not None and space.used + content > space.size:
             raise FileError(abi.ENOSPC)
@@ -270,7 +273,7 @@ class FileTree:
 
     # --- descriptors
     def open(self, directory: int, lookup: int, path: str, flags: int, *, read: bool, write: bool) -> int:
-        """Open a file or folder by its path below an open folder; flags are preview 1's `oflags`."""
+        """Open a file or folder by its path below an open folder; the flags are WASI's `oflags`."""
         self._check_free_descriptor()
         if flags & _CREATE and path.endswith("/") and self._find_entry(directory, path)[1]:
             raise FileError(abi.EISDIR)  # or "backup/" would become a file
@@ -419,13 +422,13 @@ class FileTree:
 
     # --- modes and locks
     def set_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Change the permission bits of an open file, or of the file at a path below it."""
+        """Change the permission bits of an open file, or of a file at a path relative to it."""
         node = self._open[descriptor].node if path is None else self._existing_node(descriptor, path, 1)
         _check_writable(node)
         node.mode, node.changed = mode, time.time_ns()
 
     def set_creation_mode(self, descriptor: int, mode: int, path: str | None = None) -> None:
-        """Apply the mode given to `open` if that created the file, or to `mkdir` if a path is given."""
+        """Set the mode of a file that `open` has just created or, given a path, of a new directory."""
         if path is not None or self._open[descriptor].created:
             self.set_mode(descriptor, mode & ~self.umask, path)
 
@@ -529,7 +532,7 @@ class FileTree:
         self._add(above[-1], name, abi.FILETYPE_SYMBOLIC_LINK, target)
 
     def _new_name(self, directory: int, path: str) -> tuple[list[Node], str]:
-        """Return the ancestors and the name of a new link."""
+        """Resolve the path of a link that is to be created, and return its parent folders and its name."""
         above, name, node = self._find_entry(directory, path)
         if node is not None or path.endswith("/"):
             raise FileError(abi.ENOENT if node is None else abi.EEXIST)

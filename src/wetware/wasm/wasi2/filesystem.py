@@ -111,7 +111,7 @@ def _function(
 def _function_returning_u64s(
     attempt: Callable[..., tuple[int, ...]], count: int, *parameters_: str
 ) -> ComponentFunction:
-    """Return a host function that returns its result as the `count` 64-bit words of its memory layout."""
+    """Create a host function whose result is returned in its memory layout, as `count` 64-bit words."""
     rest = (0,) * (count - 2)
 
     @functools.wraps(attempt)
@@ -249,13 +249,19 @@ def _stat_fields(found: Stat) -> tuple[Any, ...]:
 
 
 def identity(found: Stat) -> tuple[int, int]:
-    """Return a hash that identifies a file: equal for all its names, and different for other files."""
+    """Return a hash that identifies a file.
+
+    All hard links to a file have the same hash, and different files have different hashes.
+    """
     digest = blake3(f"{found.device} {found.number}".encode()).digest(length=16)
     return int.from_bytes(digest[:8], "little"), int.from_bytes(digest[8:], "little")
 
 
 def _stat_as_u64_values(found: Stat) -> tuple[int, ...]:
-    """Return a `descriptor-stat` record as 64-bit words. A 1 before each optional time marks it present."""
+    """Return a `descriptor-stat` record as 64-bit words.
+
+    Each optional timestamp is preceded by a 1, which means that the timestamp is present.
+    """
     kind = _TYPE_NUMBERS.get(found.filetype, 0)
     accessed, modified, changed = (
         divmod(time, _NANOSECONDS) for time in (found.accessed, found.modified, found.changed)
@@ -272,7 +278,10 @@ def _quick_stat_at(_caller: Caller, at: Descriptor, path_flags: int, path: str) 
 
 
 def _hash_of(caller: Caller, found: Stat) -> tuple[int, int]:
-    """Return a `metadata-hash-value`. For Python, the half that libc ignores holds the permission bits."""
+    """Return a `metadata-hash-value`.
+
+    For Python guests, the upper half contains the file's permission bits, because libc ignores that half.
+    """
     lower, upper = identity(found)
     if found.mode is not None and caller.handles.tree is not None:
         upper = file_control.MODE_TAG << 32 | found.mode
@@ -314,7 +323,10 @@ def _check_same_store(one: Descriptor, other: Descriptor) -> None:
 
 
 def _check_link_name(at: Descriptor, path: str) -> None:
-    """Refuse a new link's name with a trailing slash as Linux does. The engine would resolve the name."""
+    """Raise `FileError` if the name of a new link ends with a slash, as Linux does.
+
+    Without this check, the engine would resolve the name.
+    """
     if path.endswith("/"):
         at.files.stat_at(at.number, 0, path.rstrip("/"))
         raise FileError(abi.EEXIST)

@@ -54,15 +54,16 @@ _ERRORS: Final = {
 
 @dataclass(slots=True)
 class _File:
-    """A second descriptor.
+    """The host's own descriptor for a file that the engine has also opened.
 
     Attributes:
         descriptor: The node's descriptor.
         number: The file's `file_number`.
-        grant: The granted directory that it was opened in.
+        grant: The granted directory in which the file was opened.
         writes: Whether it is open for writing.
         flocked: Whether it may hold a lock on the whole file.
-        ranges: The latest lock kind of each (start, length), in the order of the calls.
+        ranges: The most recent kind of lock on each byte range (start, length), in the order of the locking
+            calls.
     """
 
     descriptor: int
@@ -92,7 +93,9 @@ def _set_range(file: _File, kind: int, start: int, length: int) -> None:
 
 
 class HostFiles:
-    """The second descriptors of one process, keyed by the engine's descriptors.
+    """The host's own descriptors for one process's open files, keyed by the engine's descriptors.
+
+    They provide permission bits and locks, which WASI lacks.
 
     Args:
         roots: The granted directories, by the engine's descriptor.
@@ -117,7 +120,10 @@ class HostFiles:
         return self._files.get(descriptor)
 
     def open(self, descriptor: int, directory: int, path: str, *, write: bool) -> None:
-        """Open the file that the engine has just opened. If that fails, it supports no modes or locks."""
+        """Open a second descriptor for the file that the engine has just opened.
+
+        If opening fails, permission bits and locks are unavailable for that file.
+        """
         base = self._find(directory)
         if base is None:
             return
@@ -150,7 +156,10 @@ class HostFiles:
             self.close(descriptor)
 
     def verify(self, descriptor: int, number: int) -> int | None:
-        """Compare a file with the engine's `number`. Return its permission bits, or None if it differs."""
+        """Check that the host and the engine have opened the same file, and return its permission bits.
+
+        `number` is the engine's `file_number` for the file. Return None if the files differ.
+        """
         file = self._find(descriptor)
         if file is None or file.number != number:
             return None
@@ -161,12 +170,12 @@ class HostFiles:
             return None
 
     def is_verified(self, descriptor: int) -> bool:
-        """Return whether `verify` has succeeded, which the methods that change modes and locks require."""
+        """Return whether `verify` has succeeded. Changing a file's mode or locks requires that."""
         return descriptor in self._verified
 
     # --- modes
     def mode_at(self, directory: int, path: str, number: int, *, follow: bool) -> int | None:
-        """Return the permission bits of the file at a path, or None unless it has the engine's `number`."""
+        """Return the permission bits of the file at a path, or None if its `file_number` is not `number`."""
         base = self._find(directory)
         if base is None:
             return None
@@ -177,7 +186,10 @@ class HostFiles:
         return found.st_mode & VISIBLE_MODE_BITS if _number_of(found) == number else None
 
     def set_mode(self, descriptor: int, mode: int) -> None:
-        """Change a file's permission bits as far as invariant 3 allows. Raises `FileError`."""
+        """Change a file's permission bits, except for changes that are unsafe for the host.
+
+        See invariant 3 in the module docstring. Raises `FileError`.
+        """
         file = self._files[descriptor]
         if not file.grant.writable or mode & (stat.S_ISUID | stat.S_ISGID):
             raise FileError(abi.EPERM)
@@ -200,7 +212,7 @@ class HostFiles:
             fcntl.flock(file.descriptor, _FLOCK_OPERATIONS[kind] | fcntl.LOCK_NB)
 
     def lock_range(self, descriptor: int, kind: int, start: int, length: int) -> None:
-        """Lock or unlock bytes like `F_SETLK`. A length of 0 has no end. Raises `FileError`."""
+        """Lock or unlock bytes like `F_SETLK`. Length 0 means an unbounded range. Raises `FileError`."""
         file = self._files[descriptor]
         holder = self._range_holders.setdefault(file.number, file)
         unlocks_all = (kind, start, length) == (UNLOCKED, 0, 0)
@@ -239,7 +251,10 @@ class HostFiles:
 
 
 def _move_read_locks(old: _File, new: _File) -> None:
-    """Move range locks to a descriptor that can also take write locks, without releasing them meanwhile."""
+    """Move byte-range locks to a descriptor that can also take write locks.
+
+    The locks stay held during the move.
+    """
     try:
         for (start, length), kind in old.ranges.items():
             _set_range(new, kind, start, length)

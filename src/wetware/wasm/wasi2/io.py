@@ -185,7 +185,7 @@ class InputStream:
         self._failed = False
 
     def drop(self) -> None:
-        """Handle the guest dropping the stream: close the source if the stream owns it."""
+        """Close the source if the stream owns it. Called when the guest drops the stream."""
         if self._owned and self._source is not None:
             self._source.close()
 
@@ -238,7 +238,7 @@ class OutputStream:
         self._pending = b""
 
     def drop(self) -> None:
-        """Handle the guest dropping the stream: close the output if the stream owns it."""
+        """Close the output if the stream owns it. Called when the guest drops the stream."""
         if self._owned and self._output is not None:
             self._output.close()
 
@@ -247,7 +247,10 @@ class OutputStream:
         self._failed = self._failed or self._owned
 
     def add(self, caller: Caller, content: bytes) -> None:
-        """Accept all of `content`. Raises `OSError`, or `EndOfProcess` if it exceeds the permit."""
+        """Accept all of `content`.
+
+        Raises `OSError`, or `EndOfProcess` if `content` is larger than `permitted` allowed.
+        """
         if len(self._pending) + len(content) > WRITE_PERMIT_BYTES:
             raise trap("the program wrote more bytes than check-write permitted")
         self._pending = self._pending + content if self._pending else content

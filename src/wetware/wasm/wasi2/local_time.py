@@ -35,9 +35,9 @@ _MAX_NAME_LENGTH: Final = 128
 
 
 def local_time(name: str, seconds: int) -> tuple[int, bool, str]:
-    """Return a zone's offset from UTC at a Unix time, whether that is summer time, and its abbreviation.
+    """Return a zone's offset from UTC at a Unix time, a daylight saving time flag, and its abbreviation.
 
-    `name` is a value of `TZ`. As on Linux, an unknown one means UTC.
+    `name` is a value of the environment variable `TZ`. As on Linux, an unknown name means UTC.
     """
     zone = _zone(name) if len(name) <= _MAX_NAME_LENGTH else None
     if zone is not None:

@@ -79,7 +79,7 @@ class Pipes:
 
 
 class _End:
-    """What the streams of both ends have in common."""
+    """The base class of a pipe's input stream and output stream."""
 
     __slots__ = ("descriptor", "interrupted", "opened", "pipes")
 
@@ -110,7 +110,10 @@ class _End:
 
 
 class PipeInput(InputStream):
-    """The input stream of a pipe. On a write end it is ready once the read end is closed, as on Linux."""
+    """The input stream of a pipe.
+
+    As on Linux, the input stream of a pipe's write end becomes ready when the read end is closed.
+    """
 
     __slots__ = ("_end",)
 

@@ -19,7 +19,7 @@ MAX_LINKS: Final = 40
 
 
 def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], str, Node | None]:
-    """Resolve a path to its ancestors, its last component, and its node, which is None if missing.
+    """Resolve a path to its parent folders, its last component, and its node (None if it does not exist).
 
     The component is empty for a path that is empty or ends in "." or "..". Raises `FileError` if an
     ancestor is missing.
@@ -62,7 +62,10 @@ def resolve(start: OpenFile, path: str, *, follow: bool) -> tuple[list[Node], st
 
 
 def check_move(node: Node, above: list[Node], replaced: Node | None, there: list[Node]) -> None:
-    """Raise `FileError` unless a node may take the place of another. Each is given with its ancestors."""
+    """Raise `FileError` unless a rename may replace one file or folder with another.
+
+    Each of the two is passed together with its parent folders.
+    """
     if node in there:
         raise FileError(abi.EINVAL)
     if replaced is None:
@@ -74,7 +77,7 @@ def check_move(node: Node, above: list[Node], replaced: Node | None, there: list
 
 
 def walk(place: str, folder: Node) -> Iterator[tuple[str, Node]]:
-    """Yield the nodes below a folder that are in the same space, with their paths."""
+    """Yield the files and folders below a folder, with their paths, staying within one `Space` (mount)."""
     for name, node in folder.content.items():
         if node.space is folder.space:
             yield place + name, node

@@ -19,7 +19,7 @@ PRESET_DEFAULT, PRESET_EXTREME = 6, 1 << 31
 
 
 class LZMAError(Exception):
-    """The error of `lzma`."""
+    """The exception that the `lzma` module raises."""
 
 
 class LZMACompressor:

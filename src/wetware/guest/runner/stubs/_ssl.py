@@ -58,7 +58,7 @@ _OBJECTS: Final = (
 
 
 class SSLError(OSError):
-    """The error of `ssl`."""
+    """The exception that the `ssl` module raises."""
 
     library = reason = None
 
@@ -317,11 +317,11 @@ class _SSLContext:
         return _PlaintextSSLSocket(self, take, outgoing.write, server_hostname, owner)
 
     def get_ciphers(self) -> list[Any]:
-        """Return no ciphers."""
+        """Return an empty list of ciphers."""
         return []
 
     def get_ca_certs(self, binary_form: bool = False) -> list[Any]:
-        """Return no certificates: the trust store is the host's."""
+        """Return an empty list of certificates, because the host has the trust store."""
         del binary_form
         return []
 

@@ -31,7 +31,7 @@ def _descriptor(file: Any) -> int:
 
 
 def flock(fd: Any, operation: int, /) -> None:
-    """Lock or unlock a whole file. The lock belongs to this open file, and ends when that is closed."""
+    """Lock or unlock a whole file. The lock belongs to the open file, and closing the file releases it."""
     kind = _KINDS.get(operation & ~LOCK_NB)
     if kind is None:
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
@@ -39,7 +39,7 @@ def flock(fd: Any, operation: int, /) -> None:
 
 
 def lockf(fd: Any, cmd: int, length: int = 0, start: int = 0, whence: int = 0, /) -> None:
-    """Lock or unlock a range of bytes against other processes. A length of 0 has no end."""
+    """Lock or unlock a byte range, excluding other processes. Length 0 means an unbounded range."""
     descriptor, kind = _descriptor(fd), _KINDS.get(cmd & ~LOCK_NB)
     if kind is None:
         raise ValueError("unrecognized lockf argument")
@@ -74,5 +74,5 @@ def fcntl(fd: Any, cmd: int, arg: Any = 0, /) -> int:
 
 
 def ioctl(_fd: Any, _request: int, _arg: Any = 0, _mutate_flag: bool = True, /) -> NoReturn:
-    """Fail, as for a descriptor that is not a terminal."""
+    """Raise the error that `ioctl` raises for a descriptor that is not a terminal."""
     raise OSError(errno.ENOTTY, "a guest has no terminals or devices to control")

@@ -16,7 +16,7 @@ TIOCGWINSZ = 0x5413
 
 
 class error(Exception):  # noqa: N801, N818 - its name in Python
-    """The error of `termios`."""
+    """The exception that the `termios` module raises."""
 
 
 def _refuse(*_arguments: Any) -> Any:
