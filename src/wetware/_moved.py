@@ -102,6 +102,6 @@ class _MovedFinder:
 
 
 def install() -> None:
-    """Make the old paths importable, once."""
+    """Make the old module paths importable. Idempotent."""
     if not any(isinstance(finder, _MovedFinder) for finder in sys.meta_path):
         sys.meta_path.insert(0, _MovedFinder())

@@ -132,7 +132,7 @@ class ClusterClient(RemoteWorkMethods):
         return RemoteNode(self.session)
 
     async def _wait_connected(self) -> None:
-        """Wait until a node is connected. Raises the same errors as `reached`."""
+        """Wait until this client is connected to a node. Raises the same errors as `reached`."""
         while self._search is not None and (
             self.connection.is_closed or self.connection is self._abandoned_connection
         ):
@@ -175,7 +175,7 @@ class ClusterClient(RemoteWorkMethods):
         """Return a pool that runs work on any matching node of the cluster.
 
         Args:
-            where: the conditions for a node, such as "gpu=yes" (see `placement.Condition`).
+            where: the conditions that a node must meet, such as "gpu=yes" (see `placement.Condition`).
             per_node_concurrency: the maximum number of concurrent runs on one node; by default two per CPU.
         """
         from wetware.client.failover import ClientClusterView
@@ -185,7 +185,10 @@ class ClusterClient(RemoteWorkMethods):
 
     @property
     def store(self) -> Store:
-        """The cluster's key-value store; it follows a failover. Raises `LocalError` if it was not granted."""
+        """The cluster's key-value store, through a handle that survives a failover.
+
+        Raises `LocalError` if it was not granted.
+        """
         from wetware.client.failover_handles import FailoverStore
 
         return FailoverStore(self)

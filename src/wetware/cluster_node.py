@@ -96,7 +96,7 @@ class Host(Protocol):
 
     @property
     def guests(self) -> Guests:
-        """The RPC side of the node's executor."""
+        """The object that manages the RPC sessions of the node's processes."""
 
     async def drain(self) -> None:
         """End all processes and refuse new ones."""
@@ -445,7 +445,7 @@ class Cluster:
         return sorted(self.membership.core.table, key=lambda record: record.beat.peer)
 
     async def events(self) -> AsyncIterator[Event]:
-        """Yield membership events from now on.
+        """Yield the membership events that occur after this call.
 
         A consumer that falls several thousand events behind loses the oldest ones.
         """

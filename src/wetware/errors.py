@@ -64,7 +64,7 @@ class LimitError(WetwareError):
 
 
 class ClosedError(WetwareError):
-    """This side has already closed the object. If the cause is external, `BrokenError` is raised instead."""
+    """The object was already closed locally. If the cause is external, `BrokenError` is raised instead."""
 
 
 class BrokenError(WetwareError):

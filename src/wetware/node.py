@@ -121,8 +121,8 @@ class Node(WorkMethods):
             Programs then compile in half the time and run faster. In exchange, each memory reserves 4 GiB of
             address space, and a guest can crash the host program if that later installs a handler for
             SIGSEGV, SIGFPE, SIGILL or SIGBUS. Ignored if the system limits address space.
-        standby: the number of Python interpreters to keep ready from the first `run` on. By default, two are
-            kept ready only while runs are arriving.
+        standby: the number of Python interpreters to keep ready, starting with the first `run`. By default,
+            two are kept ready only while runs are arriving.
         features: attach the built-in features: the key-value store, durable work, serving, leashes in
             policies, saved sessions and account administration. If false, the node has only processes,
             capabilities and the cluster.
@@ -352,7 +352,7 @@ class Node(WorkMethods):
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
-        """Return this node as a pool, like `ClusterClient.pool`: runs wait until the node has capacity.
+        """Return a pool of just this node, like `ClusterClient.pool`. Each run waits for free capacity.
 
         Args:
             per_node_concurrency: the maximum number of concurrent runs; by default two per CPU.
@@ -362,7 +362,7 @@ class Node(WorkMethods):
         return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)
 
     async def prepare(self, *, packages: Sequence[str | Path] = (), imports: Sequence[str] = ()) -> None:
-        """Prepare packages and imports, so that runs that use them start without delay.
+        """Prepare packages and imports in advance, so that later `run` calls can use them without delay.
 
         This downloads the packages, compiles or imports their modules, and links native modules into an
         interpreter, which can take minutes. It happens once per machine; without this call, the first run
@@ -408,7 +408,7 @@ class Node(WorkMethods):
         return interpreter(self, idle, spec, start, keep, expires)
 
     def _connect(self, process: Process, plan: SpawnPlan, trace: Callable[[str], None] | None) -> None:
-        """Give a process its session when it first writes to its channel."""
+        """Create a process's RPC session when the process first writes to its channel."""
         if process.entry.live:  # it may have exited since it wrote
             self.guests.attach(process, self.guests.session(process, plan), trace)
 
@@ -417,7 +417,7 @@ class Node(WorkMethods):
 
     @property
     def guests(self) -> Guests:
-        """The RPC side of the executor: sessions, capabilities and extensions. Created on first use."""
+        """The manager of the processes' RPC sessions, capabilities and extensions. Created on first use."""
         if self._guests is None:
             import socket
 
@@ -460,7 +460,7 @@ class Node(WorkMethods):
 
     @property
     def store(self) -> KeyValueStore:
-        """The cluster's key-value store. Outside a cluster, the store in `data`."""
+        """The cluster's key-value store or, outside a cluster, the local store in the `data` directory."""
         from wetware.kv.client import Store
 
         return Store(self.features.kv.store.service.handle(), scope=("", False))

@@ -59,7 +59,7 @@ class WorkAccess(DataAccess, Protocol):
         """Return the account's services."""
 
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
-        """Return a pool for runs."""
+        """Return a pool that runs Python code or programs on the available nodes."""
 
 
 class ProcessHandle(Protocol):
@@ -75,7 +75,7 @@ class ProcessHandle(Protocol):
         """Resume the process."""
 
     def link(self, other: Any) -> Awaitable[None]:
-        """Link two processes, so that the exit of either ends the other."""
+        """Link two processes: if either one exits, the other is killed."""
 
     def unlink(self, other: Any) -> Awaitable[None]:
         """Remove a link."""

@@ -21,7 +21,7 @@ __all__ = ["AccountsExtension"]
 
 
 class AccountsExtension(Extension):
-    """Lets every account see its own usage, and operators list and purge accounts."""
+    """Lets every account see its own resource usage, and lets operators list and purge accounts."""
 
     grants = frozenset({"accounts"})
     _policy: Policy

@@ -34,7 +34,7 @@ _YES_OR_NO = {"yes": True, "y": True, "no": False, "n": False}
 async def open_approval_sources(**options: Any) -> AsyncIterator[ApprovalSource]:
     """Yield this user's approval requests, from local programs and from the cluster if there is one.
 
-    An unreachable cluster is an error only if its nodes were named, by `--peer` or the environment.
+    An unreachable cluster is an error only if `--peer` or an environment variable specifies its nodes.
     """
     from wetware.cluster.environment import default_peers
     from wetware.cluster.net.dialer import UnreachableError

@@ -40,7 +40,7 @@ _CLOCK_UNSYNCHRONIZED: Final = 5  # TIME_ERROR of adjtimex(2)
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """The result of a check.
+    """The result of one diagnostic check of `ww doctor`.
 
     Attributes:
         what: the name of the check.
@@ -56,9 +56,9 @@ class Finding:
 
 
 def run_check(what: str, survey: ClusterCheckRunner | None = None) -> Finding:
-    """Run the named check, and report any error as a finding.
+    """Run the diagnostic check with this name, and report any error as a `Finding`.
 
-    Checks that need the cluster take their result from `survey`, which runs them together.
+    If the check needs the cluster, its result comes from `survey`, which runs all such checks together.
     """
     try:
         check = CHECKS[what]

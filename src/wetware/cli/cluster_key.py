@@ -46,7 +46,10 @@ class KeyCommandResult:
         return ExitCode.OK
 
     def blocks(self) -> Sequence[Block]:
-        """Return the description of the change and any keys to show. Keys alone can be piped to a file."""
+        """Return the description of the change, followed by any keys to show.
+
+        If there is no description, the output contains only the keys and can be piped to a file.
+        """
         shown = [text for _, text in self.keys if text]
         return [Text("\n".join(([self.done] if self.done else []) + shown))]
 

@@ -324,7 +324,7 @@ async def _spawn_all(
 async def _prepare_node(
     cluster: Fleet, row: NodeRow, job: _RunOptions, program: ProgramSource | Cid
 ) -> RemoteNode:
-    """Have a node fetch and compile the program. Return the node, connected directly if possible."""
+    """Ask a node to fetch and compile the program. Return the node, connected directly if possible."""
     from wetware.cli.loading import INSPECT_HINT, loading
 
     node = await cluster.client.at(row.peer)

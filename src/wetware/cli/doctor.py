@@ -22,7 +22,7 @@ __all__ = ["Health", "doctor"]
 
 @dataclass(frozen=True, slots=True)
 class Health:
-    """The findings of all checks."""
+    """The results of all diagnostic checks of `ww doctor`."""
 
     findings: Sequence[Finding]
     stream: Literal["stdout", "stderr"] = "stdout"

@@ -107,7 +107,7 @@ class Fleet:
 
         Raises:
             BrokenError: the node cannot be reached.
-            RemoteError: the node denies this account, or the entry node refuses to introduce it.
+            RemoteError: the node denies this account, or the entry node refuses to vouch for the account.
         """
         first = await self.client.reached()
         first.timeout = self.timeout
@@ -182,7 +182,7 @@ class Fleet:
         return ReconnectingProcess(self.client, *await self._find(target))
 
     async def process(self, target: Target) -> RemoteProcess:
-        """Find the process that a target refers to.
+        """Find the process that a `PID` or `PID@NODE` argument refers to.
 
         Raises:
             CommandError: no process matches the target, or several do.

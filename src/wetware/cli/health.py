@@ -138,7 +138,7 @@ class ClusterHealth:
         return status
 
     def store_problems(self, status: Status) -> list[dict[str, Any]]:
-        """Return the problems in a key-value store status, with causes listed before their effects."""
+        """Return the problems that the key-value store reports, with causes listed before their effects."""
         found = []
         leaderless = [text for text in status.problems if text.startswith(_NO_LEADER)]
         for text in status.problems:

@@ -103,7 +103,7 @@ def _load_object(place: object, where: str, folder: Path) -> object:
 
 
 def _import_file(path: Path) -> ModuleType:
-    """Import a Python file as a module that can import its siblings."""
+    """Import a Python file as a module, and let it import other files from the same directory."""
     import importlib.util
 
     spec = importlib.util.spec_from_file_location(f"leashed_{path.stem}", path)

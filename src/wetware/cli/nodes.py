@@ -105,7 +105,7 @@ class NodeRow:
 
     @property
     def id_suffix(self) -> str:
-        """The peer id without the common prefix."""
+        """The node's peer id without the prefix that all peer ids share."""
         return self.peer.removeprefix(PEER_ID_PREFIX)
 
     @property

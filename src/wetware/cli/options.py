@@ -217,7 +217,7 @@ class _Grant(TextParamType):
         param: click.Parameter,  # noqa: ARG002
         incomplete: str,
     ) -> list[CompletionItem]:
-        """Complete HOST with directories."""
+        """Return directory names as shell completions for the HOST part."""
         from click.shell_completion import CompletionItem
 
         return [] if ":" in incomplete else [CompletionItem(incomplete, type="dir")]
@@ -235,7 +235,7 @@ class _Environment(TextParamType):
     name = "name[=value]"
 
     def read(self, text: str) -> dict[str, str]:
-        """Return the variable with its value, if it has one."""
+        """Parse one environment variable into a dict, which is empty if the variable has no value."""
         return environment([text])
 
 
@@ -243,7 +243,7 @@ class _EnvironmentFile(TextParamType):
     name = "file"
 
     def read(self, text: str) -> dict[str, str]:
-        """Return the variables in the file."""
+        """Return the environment variables that the file defines."""
         return environment_file(text)
 
     def shell_complete(
@@ -252,7 +252,7 @@ class _EnvironmentFile(TextParamType):
         param: click.Parameter,  # noqa: ARG002
         incomplete: str,
     ) -> list[CompletionItem]:
-        """Complete with file names."""
+        """Return file names as shell completions."""
         from click.shell_completion import CompletionItem
 
         return [CompletionItem(incomplete, type="file")]
@@ -349,7 +349,7 @@ def pop_environment_options(options: dict[str, Any]) -> dict[str, str]:
 
 
 def limit_options(command: F) -> F:
-    """Add the limits of a process to a command; `limits_of` reads them."""
+    """Add the options for a process's resource limits to a command. `limits_of` reads their values."""
     for option in reversed(_LIMIT_OPTIONS):
         command = option(command)
     return command

@@ -35,7 +35,10 @@ class PolicyFile:
         return self._parse(self._last_content)
 
     def poll(self) -> Policy | None:
-        """Return the new policy if the file has changed. Raises like `load`, once per change."""
+        """Return the new policy if the file has changed.
+
+        Raises the same errors as `load`, but only once for each change to the file.
+        """
         before, self._last_content = self._last_content, self._read()
         # Wait until two reads agree: a half-written file can be a valid policy that denies accounts.
         if self._last_content != before or self._last_content == self._handled_content:
@@ -46,7 +49,7 @@ class PolicyFile:
         return self._parse(self._last_content)
 
     async def follow(self, apply: Callable[[Policy], None], log: Callable[..., None]) -> None:
-        """Apply each valid change until cancelled, and log each invalid one."""
+        """Watch the policy file until cancelled. Apply each valid change, and log each invalid one."""
         while True:
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
             try:

@@ -62,7 +62,7 @@ class Filter:
 
         Args:
             facts: the process as `ww ps --json` shows it.
-            row: the process's node, which the filter may name as `--on` does.
+            row: the process's node. The filter can refer to it by any name that `--on` accepts.
         """
         return all(
             any(

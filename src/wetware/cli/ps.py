@@ -95,7 +95,7 @@ class Listing:
 
 
 def short_cid(cid: str) -> AbbreviatedCell:
-    """Return a CID that is abbreviated in the middle on a terminal."""
+    """Return a CID as a table cell. On a terminal, the middle of the CID is omitted."""
     return AbbreviatedCell(cid, f"{cid[:4]}…{cid[-8:]}")
 
 

@@ -52,7 +52,7 @@ def is_rich(stream: TextIO) -> bool:
 
 
 def show(result: Result, *, as_json: bool) -> None:
-    """Print a command's result on its stream.
+    """Print a command's result to the stream that the result specifies (stdout or stderr).
 
     Raises:
         CommandError: the result cannot be written, for example on a full disk.
@@ -108,7 +108,7 @@ def note(message: str) -> None:
 
 
 def show_transient_line(message: str) -> None:
-    """Show a terminal line that the next one overwrites. An empty message clears it."""
+    """Show a status line on the terminal, to be overwritten by the next one. An empty message clears it."""
     with contextlib.suppress(OSError):
         sys.stderr.write(f"\r\x1b[2K{'ww: ' if message else ''}{escape_controls(message)}")
         sys.stderr.flush()

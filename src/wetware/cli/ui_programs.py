@@ -61,7 +61,10 @@ class ProgramViews:
         }
 
     async def answer(self, question: str, answer: object, reason: str = "") -> None:
-        """Answer a request. Raises `LocalError` if it is closed, or takes no reason and one is given."""
+        """Answer an approval request.
+
+        Raises `LocalError` if the request is closed, or if a reason is given but the request accepts none.
+        """
         if reason:
             request = next((each for each in await self._requests.list() if each.id == question), None)
             if request is None:

@@ -343,7 +343,7 @@ class WorkViews:
     async def act(self, action: str, subject: WorkItemRef) -> None:
         """Apply one of `WORK_ACTIONS` to a work item.
 
-        Raises `LocalError` if its state does not allow that.
+        Raises `LocalError` if the item's state does not allow the action.
         """
         queue, name, changed = self._queue(subject), subject.name, 1
         match subject.kind, action:

@@ -53,7 +53,8 @@ class WaitIndicator:
         """Print a message after `after` seconds. On a terminal, also show the elapsed time below it.
 
         Args:
-            what: the message, or a function that returns it, or "" while there is nothing to report.
+            what: the message, or a function that returns the message. The function returns "" while there is
+                nothing to report.
             after: the delay in seconds.
             progress: returns the approximate fraction done, to show with the time, or None if unknown.
         """

@@ -282,7 +282,7 @@ def logs(*, queue: str, key: str, **options: Any) -> Output | PartialOutput:
 
 @dataclass(frozen=True, slots=True)
 class RetryResult:
-    """The number of jobs that are retried."""
+    """The number of failed jobs that were requeued."""
 
     count: int
     stream: Literal["stdout", "stderr"] = "stdout"

@@ -34,9 +34,10 @@ class BlobDistributor:
         """Distribute the blob to one more node.
 
         Args:
-            ask: asks the node to get the blob, from this program (True) or from other nodes, and reports
-                progress.
-            on_progress: called with the same progress.
+            ask: a function that asks the node to download the blob. Its first argument is True to download
+                from this client, or False to download from other nodes. Its second argument is a progress
+                callback.
+            on_progress: a progress callback, called with (bytes received, total bytes).
         """
 
         def report_progress(done: int, total: int) -> None:

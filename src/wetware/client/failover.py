@@ -90,7 +90,7 @@ class Seen:
 
     @contextlib.contextmanager
     def starting(self, peer: str) -> Iterator[None]:
-        """Count a starting process toward a node's load for the duration of the block."""
+        """Add a process that is being started to a node's load, for the duration of the `with` block."""
         self._starting[peer] += 1
         try:
             yield
@@ -153,7 +153,7 @@ class Roaming:
     Args:
         seen: the cluster.
         program: the program, as for `RemoteNode.spawn`.
-        where: the conditions for the node (see `placement.Condition`).
+        where: the conditions that the node must meet (see `placement.Condition`).
         spawn: further arguments of `RemoteNode.spawn`.
 
     Attributes:

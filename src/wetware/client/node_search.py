@@ -65,7 +65,7 @@ class NodeSearch:
         peers: the explicitly given nodes.
         ns: the namespace.
         key: the account; by default this user's.
-        ring: the cluster key; by default this user's, and that of the run-time directory.
+        ring: the cluster key; by default this user's cluster key and the key in the run-time directory.
         runtime: the run-time directory, if it is not this user's usual one.
 
     Attributes:
@@ -108,10 +108,12 @@ class NodeSearch:
 
         Args:
             timeout: the overall timeout in seconds.
-            lost: the member that was just lost; it is tried only if it was given explicitly or is local.
+            lost: the node whose connection was just lost. That node is tried only if it was given explicitly
+                or runs on this machine.
 
         Raises:
-            UnreachableError: there is none to try, or none was reached; the message says what was tried.
+            UnreachableError: there is no node to try, or no node was reached; the message says what was
+                tried.
             RemoteError: a node was reached, but rejected this account.
         """
         self._attempt_errors.clear()
@@ -229,7 +231,8 @@ def member_addresses(meta: Sequence[str], *, local: bool) -> list[Address]:
 
     Args:
         meta: the metadata of its heartbeat.
-        local: whether a local node reported it, in which case loopback addresses are usable.
+        local: whether a node on this machine reported the member, in which case loopback addresses are
+            usable.
     """
     usable = [
         address

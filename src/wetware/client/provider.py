@@ -39,12 +39,12 @@ class Provider:
 
     Args:
         name: the capability's name in the stores.
-        capability: the capability; it stays with this program, which answers the calls.
+        capability: the capability. Its object stays in this program, and this program answers the calls.
         replace: whether to replace a live capability with the same name.
 
     Attributes:
         nodes: the peer ids of the nodes that have the capability.
-        failed: by peer id, why a node does not have it.
+        failed: for each node that does not have the capability, the reason, keyed by the node's peer id.
     """
 
     def __init__(self, name: str, capability: Client | Server, *, replace: bool = False) -> None:
@@ -64,8 +64,9 @@ class Provider:
         Registrations on slow nodes continue in the background after this call returns.
 
         Args:
-            first: the node through which the others are reached; another one after a lost connection.
-            servers: by peer id, the server number of each node of the cluster.
+            first: the node through which the other nodes are reached. After a lost connection, this may be a
+                different node than in the previous call.
+            servers: the boot id of each node of the cluster, keyed by peer id.
         """
         if first is not self._entry_node:
             self._entry_node = first
@@ -91,7 +92,7 @@ class Provider:
     async def withdraw(self) -> None:
         """Delete the capability from every store, waiting at most one request timeout.
 
-        A node that does not respond in time later detects on its own that the provider is gone.
+        If a node does not respond in time, it will eventually detect on its own that the provider is gone.
         """
 
         async def delete(peer: str) -> None:

@@ -49,7 +49,7 @@ class ReconnectingProcess:
 
     Args:
         client: reaches the cluster.
-        process: the process, as it was found.
+        process: the process handle that the lookup returned.
         through: the connection of `client` through which it was found.
 
     Attributes:
@@ -67,9 +67,10 @@ class ReconnectingProcess:
         return (await self.monitor()).wait_code
 
     async def monitor(self) -> ExitReason:
-        """Wait until the process has ended; returns the reason.
+        """Wait until the process has ended, and return its exit reason.
 
-        The reason is `NodeLost` if its own node is lost, in which case it may still be running.
+        The reason is `NodeLost` if the process's node is lost, in which case the process may still be
+        running.
 
         Raises:
             GoneError: the process ended while the client was disconnected, and its reason is no longer

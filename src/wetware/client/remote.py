@@ -331,7 +331,7 @@ class RemoteNode(RemoteWorkMethods):
         return spawned
 
     async def _reserve(self, serve: str | Serve | None) -> Site:
-        """Reserve an address on the node."""
+        """Reserve a listening address on the node."""
         from wetware.serving.settings import Serve
 
         settings = serve if isinstance(serve, Serve) else Serve(str(serve))
@@ -386,7 +386,7 @@ class RemoteNode(RemoteWorkMethods):
     ) -> None:
         """Make the node fetch and compile a program, so that the next spawn is fast.
 
-        Without a program, prepare runs with these `packages` and `imports`, like `Node.prepare`.
+        If no program is given, prepare the `packages` and `imports` for later runs, like `Node.prepare`.
 
         Raises:
             NotRunnableError: the node cannot run the program; the message comes from the node.
@@ -470,7 +470,7 @@ class RemoteNode(RemoteWorkMethods):
 
     @renamed_keywords(each="per_node_concurrency")
     def pool(self, *, per_node_concurrency: int | None = None) -> Pool:
-        """Return this node as a pool, like `Node.pool`: runs wait until the node has capacity."""
+        """Return a pool that uses only this node, like `Node.pool`. Each run waits for free capacity."""
         from wetware.pool.pool import Pool, SingleNode
 
         return Pool(SingleNode(self), per_node_concurrency=per_node_concurrency)

@@ -37,8 +37,8 @@ class RemoteProcess(ProcessHandle):
 
     Attributes:
         node: the node on which it runs.
-        capability: the process's capability, which can be passed on, and leads to the program's own
-            capability.
+        capability: the process's capability, which can be passed to others. It also gives access to the
+            capability that the program exports.
         pid: its process id on that node.
         cid: its program's CID.
         created: the time of the spawn, as a Unix timestamp.
@@ -92,7 +92,7 @@ class RemoteProcess(ProcessHandle):
                 end.cancel()
 
     async def link(self, other: Any) -> None:
-        """Link to a remote or a local process, so that the end of either kills the other. Idempotent."""
+        """Link to a remote or local process: if either process exits, the other is killed. Idempotent."""
         await super().link(_as_capability(other))
 
     async def unlink(self, other: Any) -> None:

@@ -22,7 +22,7 @@ class RemoteSite:
 
     Args:
         capability: the site.
-        ask: waits for an answer that the node can give at once.
+        ask: awaits the response to a request that the node is expected to answer immediately.
     """
 
     def __init__(self, capability: Site, ask: Callable[[Any], Any]) -> None:
@@ -51,7 +51,7 @@ class RemoteSite:
 
         Raises:
             BrokenError: the site or its node is gone.
-            LocalError: the node is too old for it.
+            LocalError: the node's version does not support relayed connections.
         """
         try:
             return SiteStream((await self._ask(self._capability.connect())).connection)

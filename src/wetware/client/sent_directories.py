@@ -60,10 +60,10 @@ class SentDirectory:
         return cls(blob)
 
     async def send_to(self, node: RemoteNode, on_progress: ProgressCallback | None = None) -> Volume:
-        """Send the directory to a node if necessary, and return it as a volume there.
+        """Upload the directory to a node if necessary, and return a volume for the uploaded copy.
 
         Args:
-            node: the node where programs are to see the directory.
+            node: the node whose programs will use the directory.
             on_progress: called with the bytes transferred and the total.
 
         Raises:
@@ -132,7 +132,7 @@ async def missing_fraction_at(dirs: Mapping[str, Any], node: RemoteNode) -> floa
         node: the node.
 
     Returns:
-        None if the node does not grant a volume that `dirs` names: the program cannot run there.
+        None if the node does not grant a volume listed in `dirs`, so the program cannot run there.
     """
     sent = [given for given in dirs.values() if isinstance(given, SentDirectory)]
     try:

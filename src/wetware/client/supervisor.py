@@ -329,7 +329,7 @@ class _ChildRun:
 
 
 def _fire_and_forget(answer: Any) -> None:
-    """Run an awaitable until it first suspends, and then discard it.
+    """Run an awaitable up to its first suspension point, and then discard it.
 
     This is enough for a `kill` call, which sends its request before it first suspends.
     """

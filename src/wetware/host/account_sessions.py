@@ -99,7 +99,7 @@ class AccountSessions:
         return builder
 
     def _restricted(self, account: PeerId, grant: Grant, name: str, capability: Any) -> Any:
-        """Let the extensions restrict a capability, and return the result."""
+        """Let the node's extensions restrict a capability, and return the restricted capability."""
         given = capability
         for extension in self._guests().extensions:
             capability = extension.restrict(account, grant, name, capability)
@@ -112,7 +112,7 @@ class AccountSessions:
         return capability
 
     def use_policy(self, policy: Policy, disconnect: Callable[[PeerId, str], None]) -> None:
-        """Switch to another policy. Revoke and disconnect the accounts that lose a capability."""
+        """Switch to another login policy, and revoke and disconnect every account that loses a capability."""
         for account in {*self._active, *self._policy.accounts}:
             old, new = self._policy.grant_of(account), policy.grant_of(account)
             if old is not None and (new is None or not new.covers(old)):

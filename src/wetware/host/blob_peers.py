@@ -20,7 +20,7 @@ __all__ = ["PeeringBlobs", "node_blobs"]
 
 
 class PeeringBlobs:
-    """Reaches the other nodes' blobs through their `Peering` capabilities."""
+    """Provides access to the blobs of other nodes through their `Peering` capabilities."""
 
     def __init__(self, cluster_peers: ClusterPeers) -> None:
         self._cluster_peers = cluster_peers

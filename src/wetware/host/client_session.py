@@ -43,7 +43,7 @@ class ClientSession:
     """The processes that one session has spawned, and the references that keep them alive.
 
     Args:
-        account: the account that acts; None for the node itself.
+        account: the account on whose behalf the session acts; None for the node itself.
         owner: the owner of the processes that are spawned through the session.
         limits: the maximum limits of each such process.
         blobs: the maximum bytes of blobs that the account may pin here; None for no limit.
@@ -76,7 +76,7 @@ class ClientSession:
         self._narrowed_sessions: weakref.WeakSet[ClientSession] = weakref.WeakSet()
 
     def narrowed(self) -> ClientSession:
-        """Return a session of the same account that can reach only the processes that it spawns."""
+        """Return a new session for the same account, with access only to processes spawned through it."""
         inner = ClientSession(self.account, self.owner, self.limits, self.blobs)
         inner.revoked = self.revoked
         self._narrowed_sessions.add(inner)

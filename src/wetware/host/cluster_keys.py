@@ -21,7 +21,7 @@ log: Final = logging.getLogger("wetware.cluster")
 
 
 class ClusterKeys:
-    """The keys of one node.
+    """The shared secret keys that one node uses to authenticate connections.
 
     Args:
         given: the cluster's keys; None for a node that serves only the local user.

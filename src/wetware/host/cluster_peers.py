@@ -24,7 +24,7 @@ PEERING = "peering"
 
 
 class ClusterPeers:
-    """Reaches the other nodes, over the connections that all parts of a node share.
+    """Provides access to the other nodes, over connections that all components of this node share.
 
     Args:
         me: this node.

@@ -49,7 +49,7 @@ class _SessionMembrane(Membrane):
 
 
 class DialledSessions:
-    """Keeps the sessions that accounts open from this node to other nodes revocable."""
+    """Tracks the sessions that accounts open from this node to other nodes, so that they can be revoked."""
 
     def __init__(self) -> None:
         # A membrane lives as long as one of its capabilities or calls does.
@@ -62,7 +62,7 @@ class DialledSessions:
         return self._membranes.setdefault((account, peer), _SessionMembrane(peer))
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        """Revoke an account's sessions on other nodes, and every capability that passed through them."""
+        """Revoke an account's sessions on other nodes, and all capabilities sent over those sessions."""
         for key, membrane in list(self._membranes.items()):
             if key[0] == account:
                 del self._membranes[key]

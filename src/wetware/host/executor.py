@@ -86,7 +86,7 @@ def default_max_processes() -> int:
 
 
 class Executor:
-    """Spawns processes on one engine and maintains their table.
+    """Spawns processes on one WebAssembly engine, and maintains the process table.
 
     Args:
         engine: the engine that runs the guests. It must outlive the executor.
@@ -94,7 +94,7 @@ class Executor:
         max_processes: the maximum number of live processes.
         max_memory: the maximum total memory of all processes, in bytes (`wasm/node_memory.py`).
         clean: creates a filter for each stream that a process inherits (for terminals); None for no filter.
-        standby: the number of pre-started interpreters for snippets (`prestarted.py`).
+        standby: the number of pre-started Python interpreters to keep ready (`prestarted.py`).
     """
 
     def __init__(

@@ -73,8 +73,8 @@ class ExecutorFacade(Executor_Server):
 
     Attributes:
         root: the process whose session holds this executor; None if the holder is not a local process.
-        whole: whether the holder can reach every process of the node.
-        tenant: the account to whose processes `whole` is restricted; None for no restriction.
+        whole: whether the holder can access every process of the node.
+        tenant: if set, `whole` gives access only to the processes of this account.
         client_session: the session of a holder that is a client or a guest of another node; else None.
         account: the account that the executor acts for on other nodes; None for this node itself.
     """
@@ -189,7 +189,10 @@ class ExecutorFacade(Executor_Server):
     async def _start_uncancellable(
         self, source: bytes | Cid, session: Session, ppid: int, args: Sequence[str]
     ) -> ProcessFacade:
-        """Start a process even if the call is cancelled: Go middleware guests cancel it immediately."""
+        """Start a process even if the RPC call is cancelled.
+
+        Programs written for the Go middleware cancel their spawn call immediately.
+        """
 
         async def begin() -> ProcessFacade:
             program = await self._load(source)
@@ -385,7 +388,7 @@ class ExecutorFacade(Executor_Server):
         return {"state": await self._session_states().saved(bytes(cid))}
 
     async def _resumed_program(self, request: SpawnRequest) -> Program:
-        """Return the program that resumes from the request's saved state."""
+        """Return the program to spawn in order to resume the saved session that the request specifies."""
         self.check()
         if (state := cast("Any", local(request.state))) is None:
             raise LocalError("a session can only be resumed on the node that provided its state")
@@ -393,7 +396,10 @@ class ExecutorFacade(Executor_Server):
 
 
 async def _wait_for_quick_exit(process: Process) -> bool:
-    """Return whether a process ends within `SHORT_RUN_SECONDS`. Kill it if the caller is cancelled."""
+    """Return whether a process ends within `SHORT_RUN_SECONDS`.
+
+    The process is killed if the caller is cancelled.
+    """
     try:
         async with asyncio.timeout(SHORT_RUN_SECONDS):
             await process.monitor()

@@ -51,10 +51,10 @@ class ClusterContext:
 
     Attributes:
         policy: the login policy; it is updated in place when it is reloaded.
-        sessions: makes the sessions of accounts.
+        sessions: creates the sessions of accounts.
         namespace: the cluster's namespace.
-        start: the random number that identifies this start of the node.
-        serve: the addresses at which the operator allows programs to serve.
+        start: the node's boot id, a random number that changes each time the node starts.
+        serve: the addresses on which the operator allows programs to listen.
         peers: returns the other nodes, or None while this node is not connected to them.
         members: returns the records of all nodes, with their last heartbeats.
         heartbeat: returns this node's last heartbeat.
@@ -105,8 +105,8 @@ class Extension:
         Args:
             account: the account that gets the session.
             grant: what the policy grants to the account.
-            introduced: True if another node vouches for the account. Programs can request such sessions, so
-                they must hold nothing that is meant only for a person or an operator.
+            introduced: True if another node vouches for the account. Programs can request such a session, so
+                the session must not include any capability that is meant only for a person or an operator.
         """
         return {}
 
@@ -152,7 +152,10 @@ class Extension:
 
     # --- shutdown, in the order of the calls ---
     async def finish_work(self, grace: float) -> None:
-        """Take no new work, and wait up to `grace` seconds for running work. The node is still reachable."""
+        """Stop accepting new work, and wait up to `grace` seconds for running work.
+
+        The node is still reachable.
+        """
 
     async def drain(self) -> None:
         """Finish the requests in progress. The node accepts no new connections; processes still run."""

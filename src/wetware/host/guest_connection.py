@@ -79,7 +79,7 @@ SEND_MARGIN_BYTES = 1 << 20
 
 
 class GuestConnection:
-    """The connection of one process.
+    """The RPC connection between one guest process and its node.
 
     Attributes:
         session: the session that the guest's login returns.
@@ -190,7 +190,7 @@ class GuestConnection:
             self._channel.resume()
 
     def _ended(self) -> None:
-        """Called when the guest has closed its end of the channel, or has ended."""
+        """Called when the guest has exited or has closed its end of the channel."""
         if self._pipe is not None:
             self._pipe.end("the guest has closed its connection")
         else:
@@ -245,7 +245,7 @@ class GuestConnection:
         self._schedule_delivery()
 
     def _start_grace_timer(self) -> None:
-        """Start a timer that forcibly suspends the guest if its pause handler does not pause it in time."""
+        """Start a timer that forcibly suspends the guest unless the guest pauses itself in time."""
         self._cancel_grace_timer()
         if self._pause_wanted:
             self._grace = asyncio.get_running_loop().call_later(PAUSE_GRACE_SECONDS, self._suspend)

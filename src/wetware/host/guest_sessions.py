@@ -127,7 +127,7 @@ class Guests:
         Args:
             account: the account.
             limits: the account's limits from now on, shared by all its sessions.
-            own_only: whether the executor reaches only the account's own processes.
+            own_only: whether the executor can access only the account's own processes.
         """
         owner = self._owners.get(account)
         if owner is None:
@@ -140,7 +140,7 @@ class Guests:
         )
 
     def revoke(self, account: PeerId, why: str) -> None:
-        """Kill an account's processes here, even detached ones, and reject all calls on its sessions.
+        """Kill an account's processes on this node, even detached ones, and reject all calls on its sessions.
 
         The policy decides whether the account may log in again.
 
@@ -180,7 +180,7 @@ class Guests:
         return ProcessFacade(ExecutorFacade(self, None), process)
 
     def session(self, process: Process, plan: SpawnPlan) -> Session_Builder:
-        """Build a process's session, with exactly the capabilities in its plan."""
+        """Build a process's session, with exactly the capabilities that its `SpawnPlan` lists."""
         cap_store, executor = plan.get("cap_store"), cast("Any", plan.get("executor"))
         if executor is True or executor == "all":
             account = plan.get("account")
@@ -199,7 +199,7 @@ class Guests:
     def attach(
         self, process: Process, session: Session_Builder, trace: Callable[[str], None] | None = None
     ) -> None:
-        """Give a process its RPC connection, unless its spawner reads its channel directly.
+        """Create a process's RPC connection, unless the spawner reads the process's channel directly.
 
         `trace` is called with one line per message.
         """
@@ -260,7 +260,7 @@ class Guests:
         return process
 
     def _exclude_approval_time(self, process: Process, asking: Client) -> None:
-        """Stop a process's deadline clock while its spawner is waiting for a human approval.
+        """Pause a process's timeout while the process's spawner is waiting for a person's approval.
 
         Callers skip this if the account's policy sets a deadline, because the account could evade that
         deadline by claiming to wait forever.

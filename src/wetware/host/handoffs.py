@@ -100,7 +100,7 @@ class NodeHandoffs(GiverNetwork):
         return grant is not None and (not grant.tenant or "exec" in grant)
 
     def allows_recipient(self, recipient: bytes) -> bool:
-        """Return whether a node may log in here."""
+        """Return whether another node may log in to this node."""
         return self._grant(recipient) is not None
 
     def _grant(self, account: bytes) -> Grant | None:
@@ -134,7 +134,7 @@ class NodeHandoffs(GiverNetwork):
             self._givers[cap] = giver
 
     def revoke(self, account: PeerId, reason: str) -> None:
-        """Break the capabilities that an account has handed off from this node or to this node."""
+        """Revoke the capabilities that an account has handed off from this node or to this node."""
         self._delegations.revoke(account.binary, reason)
         for cap in [cap for cap, giver in self._givers.items() if giver == account.binary]:
             del self._givers[cap]

@@ -117,8 +117,9 @@ class _LocalHalf:
 
     Attributes:
         watch: the task that waits for the remote process to end.
-        theirs: the other node's half, if this node coordinates the link.
-        ours: the capability for this half that the other node holds, if that node coordinates the link.
+        theirs: the other node's half of the link, if this node coordinates the link.
+        ours: if the other node coordinates the link, the capability through which that node accesses this
+            half.
     """
 
     watch: asyncio.Task[None]
@@ -142,7 +143,7 @@ class Links:
 
     # --- local requests ---
     async def link(self, mine: ProcessFacade, other: ProcessClient) -> None:
-        """Link a local process to a process capability that is not known to be local.
+        """Link a local process to another process, given as a capability that may be remote.
 
         Raises:
             RemoteError: the other capability is not a process of the cluster, or its node refuses.

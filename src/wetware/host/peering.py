@@ -36,7 +36,7 @@ class PeeringServer(Peering_Server):
     """The node-to-node `Peering` capability that this node serves to one other node.
 
     Args:
-        guests: the capability side of this node's executor.
+        guests: this node's `Guests` object, which gives access to its processes.
         peer: the other node.
         session_for: returns an account's session according to the policy; raises if it may not log in.
     """

@@ -59,7 +59,8 @@ class PrestartedProcesses:
 
     Args:
         scheduler: runs the processes.
-        standby: the number of processes to keep ready from the first use on; 0 selects the default behaviour.
+        standby: the number of processes to keep ready once the first one has been requested; 0 selects the
+            default behaviour.
     """
 
     def __init__(self, scheduler: Scheduler, standby: int = 0) -> None:
@@ -80,7 +81,7 @@ class PrestartedProcesses:
         wasi: WasiSetup | None,
         process: Process,
     ) -> Fiber:
-        """Return the fiber for a new process: a matching pre-started one, or else a new one."""
+        """Return the execution context (fiber) for a new process, using a pre-started one if one matches."""
         if program.reads_first and wasi is not None and wasi.has_only_argument(process.name):
             wanted = program, limits.memory, process.name
             if wanted == self._last_request:
@@ -102,7 +103,7 @@ class PrestartedProcesses:
 
     @property
     def ready_count(self) -> int:
-        """The number of processes that are ready to be adopted."""
+        """The number of pre-started processes that are ready to be used by a spawn."""
         return sum(fiber.state == "waiting" for fiber in self._prestarted)
 
     def discard(self, process: Process | None) -> None:
@@ -148,7 +149,7 @@ class PrestartedProcesses:
             self._end(fiber)
 
     def ended(self, fiber: Fiber) -> None:
-        """Forget a pre-started process that ended without being adopted."""
+        """Forget a pre-started process that ended before any spawn used it."""
         if fiber in self._prestarted:  # it ended by itself, because it failed to start
             self._prestarted.remove(fiber)
         self._ending.discard(fiber)

@@ -163,7 +163,7 @@ class Process:
 
     @property
     def usages(self) -> tuple[Usage, ...]:
-        """All `Usage` objects that the process counts toward."""
+        """All `Usage` counters to which the resource usage of this process is added."""
         return (self.usage, *self.above)
 
     def begun(self) -> None:
@@ -172,7 +172,7 @@ class Process:
             usage.begun(self.fiber)
 
     def ended(self) -> None:
-        """Record the process's final usage, after its fiber has stopped."""
+        """Record the process's final resource usage, after the process has stopped executing."""
         for usage in self.above if self._usage is None else (self._usage, *self.above):
             usage.ended(self.fiber)
 
@@ -225,7 +225,10 @@ class Process:
         return offered if kind is None else offered._as(kind)  # noqa: SLF001 - a client has no public names
 
     def kill(self) -> Completed:
-        """Kill the process and its descendants at their next yield. Does nothing if it has already ended."""
+        """Kill the process and its descendants the next time that they yield to the scheduler.
+
+        Does nothing if the process has already ended.
+        """
         self.executor.apply(Kill(self.entry))
         return COMPLETED
 
@@ -244,7 +247,7 @@ class Process:
         return COMPLETED
 
     def link(self, other: Process | ProcessHandle) -> Awaitable[None]:
-        """Link two processes, so that the end of either, for any reason, kills the other. Idempotent.
+        """Link two processes: if either one exits, for any reason, the other is killed. Idempotent.
 
         A link to a remote process exists only once the result has been awaited.
 

@@ -56,7 +56,7 @@ class NotFoundAnywhereError(NotCachedError):
 
 
 class Fetcher:
-    """Manages the program transfers to one node.
+    """Manages one node's downloads of programs from other nodes and clients.
 
     Attributes:
         cluster_peers: the other nodes; None outside a cluster.

@@ -52,11 +52,11 @@ MAX_LOST_CONNECTIONS: Final = 8
 
 
 class _RetainedExports:
-    """The capabilities that programs had exported over a connection that has closed.
+    """The capabilities that programs had exported over a connection before that connection closed.
 
     Attributes:
         held: the capabilities by export id; None if the program has exited since.
-        until: the loop time at which they expire.
+        until: the event loop time at which the capabilities expire.
     """
 
     __slots__ = ("held", "until")
@@ -70,7 +70,7 @@ class Resumption:
     """Restores capabilities after a lost connection to another node, both as exporter and as importer.
 
     Args:
-        programs: the vat with the connections of this node's programs.
+        programs: the RPC endpoint (vat) that holds the connections of this node's programs.
         run: runs a background task of the node.
     """
 
@@ -98,7 +98,7 @@ class Resumption:
         connection.link.peer.connection.ending = partial(self._ended, peer, name)
 
     def _ended(self, peer: PeerId, name: bytes, tables: Tables) -> None:
-        """Retain the capabilities of a connection that is closing, before its tables are cleared."""
+        """Retain the capabilities of a closing connection, before its capability tables are cleared."""
         del self._open[peer, name]
         if self._cluster_peers is None:
             return

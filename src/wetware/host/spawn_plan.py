@@ -33,13 +33,13 @@ __all__ = ["NodeSpawnSpec", "ProcessSpec", "SpawnPlan", "plan_of"]
 
 
 class ProcessSpec(SpawnSpec, total=False):
-    """The spawn arguments that set a process's parent, its link, and its channel to the spawner.
+    """The spawn arguments that set a process's parent, linked process, and byte channel to the spawner.
 
     Attributes:
         parent: the parent process or its pid. The new process is killed when its parent ends. A `Process`
             that has ended is rejected; an unknown pid means process 1, whose children end with the node.
-        link: a process to link to before the first instruction runs, so that the end of either kills the
-            other.
+        link: a process to link to before the first instruction runs, so that if either process exits, the
+            other is killed.
         channel: the kind of descriptor 3, the process's channel to its spawner (see `Process.channel`). It is
             "stream"; "listener", from which the program accepts that one stream as if from a socket; "none";
             or "auto", which is a listener if the program imports `sock_accept`, and else a stream.
@@ -79,18 +79,18 @@ class NodeSpawnSpec(ProcessSpec, total=False):
 
 
 class SpawnPlan(ProcessSpec, total=False):
-    """The input of `Executor.start`: a spawn's arguments, plus what the node adds.
+    """The input of `Executor.start`: the arguments of a spawn, plus the settings that the node adds.
 
     Attributes:
         program: the program that the process runs.
         by: the process that requests the spawn; None for the node itself.
-        owner: the account that the process runs for; by default that of `by`.
+        owner: the account that the process runs for; by default the owner of the process in `by`.
         numbered: whether the arguments start with the pid, the parent's pid and the CID instead of the name,
             as Go middleware programs expect.
         isolated: the program's code for workers; None if the process is not isolated.
         connect: called when the process first uses its channel; None leaves the channel to the spawner.
         account: the account that the session's executor acts for on other nodes; None for the node itself.
-        tenant: the account to whose processes a node-wide executor is restricted; None for no restriction.
+        tenant: if set, a node-wide executor gives access only to the processes of this account.
         view: the cluster view in the process's session.
         local: the description of the node in the process's session; by default only the host name.
         requests: the channel that delivers HTTP requests to a web application's worker.
@@ -119,7 +119,7 @@ def plan_of(
     cache: CompiledCache | None,
     connect: Callable[[Process, SpawnPlan, Callable[[str], None] | None], None],
 ) -> SpawnPlan:
-    """Build the plan for a call of `Node.spawn`. Raises `LocalError` if a grant is unsafe or unusable.
+    """Build the `SpawnPlan` for a call of `Node.spawn`. Raises `LocalError` if a grant is unsafe or unusable.
 
     Args:
         program: the program.

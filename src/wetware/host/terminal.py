@@ -54,7 +54,7 @@ class Terminal(Terminal_Server):
         self._pending = 0
 
     async def login(self, *, account: Signer, context: Any) -> Any:
-        """Have the account sign a challenge, and return its session."""
+        """Authenticate an account by having it sign a challenge, and return the account's session."""
         if not account:
             raise LocalError("cannot log in without an account: pass a signer")
         if self._pending >= MAX_LOGINS:

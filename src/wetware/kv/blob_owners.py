@@ -19,14 +19,14 @@ _OWNED_KEY_PATTERN: Final = re.compile(rf"\0(?:work|secret)/([^/]+)/|{TENANT_PRE
 def key_owner(key: str) -> str:
     """Return the account that owns a key, or "" if the key is shared.
 
-    Keys of jobs and other work, of secrets, and of tenants have an owner.
+    A key has an owner if it belongs to a job or other work, to a secret, or to a tenant.
     """
     found = _OWNED_KEY_PATTERN.match(key)
     return "" if found is None else found[1] or found[2]
 
 
 def hold_for(key: str, writer: str) -> Hold:
-    """Return the `Hold` that protects the blobs that a key references from eviction.
+    """Return the `Hold` record that prevents the eviction of the blobs that a key refers to.
 
     Unless the key is shared, the hold also hides the blobs from other accounts.
     """

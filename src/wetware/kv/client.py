@@ -49,7 +49,7 @@ def store_of(session: Session) -> Store:
 
 
 class HeldLease:
-    """A lease that is held while its block runs.
+    """A lease that is held for the duration of an `async with` block.
 
     Attributes:
         number: identifies the lease. It is not a fencing token: use `Store.lock` for that.
@@ -69,7 +69,8 @@ class HeldLock(HeldLease):
 
     Attributes:
         key: the key that exists while the lock is held.
-        token: the fencing token, which is the version of `key`. Each holder has a larger one than the last.
+        token: the fencing token, which is the version of `key`. Each new holder of the lock gets a larger
+            token than the previous holder.
     """
 
     __slots__ = ("_store", "key", "token")
@@ -100,7 +101,8 @@ class Store:
 
     Attributes:
         capability: the underlying capability, which can be passed to other programs.
-        scope: its prefix in the account's store, and whether it is read-only; None if that is unknown.
+        scope: this handle's key prefix in the account's store, and whether the handle is read-only; None if
+            that is unknown.
     """
 
     __slots__ = ("capability", "scope")
@@ -138,7 +140,7 @@ class Store:
         return (await self.commit(put={key: value}, lease=lease, blobs=blobs)).revision
 
     async def delete(self, *keys: str) -> None:
-        """Delete keys atomically, ignoring those that do not exist. Raises like `commit`."""
+        """Delete keys atomically, ignoring those that do not exist. Raises the same errors as `commit`."""
         await self.commit(delete=keys)
 
     async def commit(
@@ -156,12 +158,14 @@ class Store:
             expect: the required version of each key; 0 means that the key must not exist.
             put: the keys to write, with their new values.
             delete: the keys to delete.
-            lease: a lease whose end deletes the written keys.
-            blobs: the blobs that the written values name. A majority of the voters has them before this
-                returns, and the voters retain them while one of the values exists.
+            lease: a lease to attach the written keys to. The keys are deleted when the lease ends.
+            blobs: the blobs that the written values refer to. The blobs are replicated to a majority of the
+                store's voting members before this call returns, and are retained while any of the values
+                exists.
 
         Returns:
-            A true outcome if the keys were written. Otherwise its `found` has the current expected items.
+            An outcome that is truthy if the keys were written. Otherwise, its `found` attribute holds the
+                current items for the keys in `expect`.
 
         Raises:
             LocalError: a key is invalid.
@@ -203,9 +207,9 @@ class Store:
     async def changes(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """Wait for changes after the version `since`.
 
-        Return the changes, and the version up to which no change is missing from them.
+        Return the list of changes, and the version up to which that list is complete.
 
-        Raises like `watch`.
+        Raises the same errors as `watch`.
         """
         response = await self.capability.watch(prefix=prefix, since=since)
         if response.compacted:
@@ -222,7 +226,7 @@ class Store:
     # --- leases
     @contextlib.asynccontextmanager
     async def lease(self, seconds: float = DEFAULT_LEASE_SECONDS) -> AsyncIterator[HeldLease]:
-        """Hold a lease during the block. Keys written with it are deleted when it ends.
+        """Hold a lease for an `async with` block. Keys attached to the lease are deleted when the lease ends.
 
         Args:
             seconds: how long the lease lasts while the holder's node is unreachable, from 1 s to a day. If
@@ -239,7 +243,9 @@ class Store:
     async def lock(
         self, key: str, *, value: bytes | str = b"", seconds: float = DEFAULT_LEASE_SECONDS
     ) -> AsyncIterator[HeldLock]:
-        """Wait for a cluster-wide lock, and hold it during the block. It is neither reentrant nor fair.
+        """Wait for a cluster-wide lock, and hold it for an `async with` block.
+
+        The lock is neither reentrant nor fair.
 
         Args:
             key: the key that exists while the lock is held.

@@ -138,7 +138,7 @@ class ClusterStore:
         Args:
             peers: the other nodes.
             records: returns the records of all nodes, with their last heartbeats.
-            start: the random number that identifies this start of the node.
+            start: the node's boot id, a random number that changes each time the node starts.
             ns: the cluster's namespace.
             announce: called when the state of this node's replica has changed.
             admits: returns whether the policy admits a peer as a node.
@@ -258,7 +258,7 @@ class ClusterStore:
         return engine
 
     async def engine(self) -> Engine:
-        """Return the engine that serves this node: its replica, other nodes, or etcd."""
+        """Return the storage engine that this node uses: its own replica, other nodes' replicas, or etcd."""
         return await self._select_engine()
 
     async def replica_member(self) -> Member:
@@ -477,8 +477,8 @@ class ClusterStore:
         """Fetch the capability behind a cluster-wide name from the node that holds it.
 
         Args:
-            home: that node's peer id and start number.
-            number: the number in the name's record.
+            home: that node's peer id and boot id.
+            number: the capability's number on that node.
 
         Raises:
             BrokenError: the node is unreachable, or the provider is gone.
@@ -494,7 +494,10 @@ class ClusterStore:
         return MemberServer(self)
 
     async def wait_until_left(self, start: int) -> None:
-        """Wait until this node leaves the cluster. Return immediately if it has restarted since `start`."""
+        """Wait until this node leaves the cluster.
+
+        Return immediately if `start` is not its current boot id.
+        """
         if self._neighbours is not None and self._neighbours.start == start:
             await self._closing.wait()
 

@@ -66,7 +66,7 @@ _SUCCESS_SUFFIX: Final = bytes(8)
 
 
 class _Machine:
-    """The Raft state machine of a member."""
+    """The Raft state machine of one replica of the key-value store."""
 
     def __init__(self) -> None:
         self.keyspace = Keyspace()
@@ -138,7 +138,7 @@ def _first_write_index(log: Log) -> int:
 
 
 class CommitAnswer(DeferredAnswer):
-    """The pending response to a commit call, which Raft completes like a future.
+    """The pending response to a commit call. Raft completes this object as if it were a future.
 
     See `decode_commit_result` for the format of Raft's result.
 
@@ -181,12 +181,12 @@ def describe_failure(failure: BaseException) -> str:
 
 
 def decode_commit_result(answer: Answer) -> Committed:
-    """Decode the outcome of a write from Raft's result. Raises like `outcome_of`."""
+    """Decode the outcome of a write from Raft's result. Raises the same errors as `outcome_of`."""
     return outcome_of(result_of(answer))
 
 
 class EmbeddedEngine:
-    """A member of the store's Raft group; an `Engine`.
+    """An `Engine` that runs a member of the key-value store's Raft group in this process.
 
     Args:
         member: the member id.
@@ -225,7 +225,7 @@ class EmbeddedEngine:
 
     @property
     def has_leader(self) -> bool:
-        """Whether this member knows a leader."""
+        """Whether this Raft member knows who the current leader is."""
         return self.node.member.core.lead != NO_NODE
 
     @property

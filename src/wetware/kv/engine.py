@@ -39,7 +39,7 @@ class Engine(Protocol):
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """Wait for events after the revision `since`.
 
-        Return the events, and the revision up to which no event is missing from them.
+        Return the list of events, and the revision up to which that list is complete.
 
         Raises:
             CompactedError: some of the events were compacted.

@@ -29,10 +29,11 @@ class KvExtension(Extension):
     """The node extension that provides the key-value store and cluster-wide capability names.
 
     Args:
-        guests: the capability side of the node.
+        guests: the node's `Guests` object, which gives access to its processes.
         data: the directory for this node's replica; None if it has none.
         etcd: the address of an etcd that holds the data; empty for the embedded engine.
-        sessions: returns the keeper of saved sessions, which other nodes reach through the store's `Member`.
+        sessions: returns the object that stores saved sessions. Other nodes access that object through the
+            store's `Member` capability.
     """
 
     grants = frozenset({"store", "store:", "backup"})

@@ -55,7 +55,7 @@ class Neighbours(Protocol):
         """Return the zone of each node that has one, by peer id."""
 
     def record_replica(self, peer: str, copy: ReplicaState) -> None:
-        """Record a node's new replica before its heartbeats report it."""
+        """Record that a node has a new replica, without waiting for the node's heartbeats to report it."""
 
     async def member(self, peer: str) -> Member:
         """Connect to another node's `Member`. Raises `BrokenError` if the node is unreachable."""
@@ -71,7 +71,7 @@ class Leader:
         store: the store's id.
         engine: this member.
         neighbours: the other nodes.
-        history: returns the members' lineages, which identify their nodes.
+        history: returns the startup history of each member, which identifies the member's node.
     """
 
     def __init__(
@@ -175,7 +175,7 @@ class Leader:
         self._home_watchers.pop(home, None)
 
     async def _watch(self, home: str) -> None:
-        """Monitor the node through which leases were granted, and end its leases if it dies.
+        """Monitor a node through which leases were granted, and revoke those leases if the node dies.
 
         If the node is only unreachable, each lease ends when its time to live has passed.
         """

@@ -57,7 +57,8 @@ class LocalReplica:
         engine: the replica's Raft member; None while there is no replica.
         guard: detects whether the replica was rolled back or cloned; None without a replica, or outside a
             cluster.
-        divergences: how often a replica whose history may differ from the store's was set aside.
+        divergences: the number of replicas that were moved to a backup directory because their history may
+            have diverged from the store's history.
         abandoned_revision: the highest revision that such a replica may have issued; see `fencing.py`.
     """
 
@@ -150,7 +151,9 @@ class LocalReplica:
         return self.engine.node.peer(member) if member else self.engine.node.client
 
     def record_store_id(self, copies: Mapping[str, ReplicaState]) -> None:
-        """Record the id of the cluster's store, so that this node never creates a second one in a partition.
+        """Record the id of the cluster's store, so that this node never creates a second store.
+
+        Without the record, that could happen during a network partition.
 
         Raises:
             BrokenError: no node with a replica of the known store is reachable.
@@ -224,7 +227,7 @@ class LocalReplica:
             self._neighbours.announce()
 
     def _admit_inherited_voters(self) -> None:
-        """Admit voters from before an upgrade that lack the `peering` grant, while they remain voters.
+        """Admit nodes without the `peering` grant that were voters before an upgrade and are still voters.
 
         See `core/inherited_voters.py`.
         """

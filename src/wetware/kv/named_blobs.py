@@ -61,7 +61,7 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class NamedBlobs:
-    """Replicates the blobs that stored values reference, on this node.
+    """Performs this node's part in replicating the blobs that values in the key-value store refer to.
 
     Args:
         blobs: the node's blobs.
@@ -168,7 +168,7 @@ class NamedBlobs:
         await self._replicate(cid, hold, limited=False)
 
     async def forget(self, cid: BlobCid, owner: str) -> None:
-        """Immediately release an account's holds on a blob, unless the blob is a saved session."""
+        """Immediately remove an account's `Hold` records from a blob, unless the blob is a saved session."""
         store = (await self._blobs.ensure_open()).store
         if await asyncio.to_thread(store.session_owner, cid) is None:
             await asyncio.to_thread(
@@ -178,7 +178,7 @@ class NamedBlobs:
     async def forget_everywhere(self, cid: BlobCid, owner: str) -> None:
         """Run `forget` on all reachable nodes.
 
-        Other nodes release the blob when they find it unreferenced.
+        Unreachable nodes release the blob later, when they find that nothing refers to it.
         """
         neighbours = self._neighbours
 
@@ -193,7 +193,7 @@ class NamedBlobs:
 
     # --- while a value names a blob
     def follow(self, neighbours: StoreNeighbours) -> None:
-        """Start replicating the blobs that the store references."""
+        """Start replicating the blobs that values in the key-value store refer to."""
         self._neighbours = neighbours
         self._following = asyncio.create_task(self._follow(), name="blobs that the store names")
 

@@ -32,7 +32,7 @@ class Operations:
         self._ready_member_id: int | None = None
 
     def report(self) -> dict[str, Any]:
-        """Describe this node's replica; the result of `Member.report`."""
+        """Return a description of this node's replica, as the response to `Member.report`."""
         own = self._store.own
         space = None if own.engine is None else own.engine.keyspace
         sizes = {} if space is None else {"revision": space.revision, "keys": len(space), "bytes": space.size}
@@ -177,7 +177,7 @@ class Operations:
         return False
 
     async def remove(self, member: int) -> None:
-        """Remove a member from the group. Raises `LocalError` if that would cost the store its quorum."""
+        """Remove a member from the group. Raises `LocalError` if the store would lose its quorum."""
         self._refuse_etcd("etcdctl member remove")
         await self._store.get(())  # fails with the usual advice if there is no quorum
         rows = (await self.status()).get("nodes", [])
@@ -196,7 +196,7 @@ class Operations:
     async def not_ready_reason(self) -> str:
         """Return why this node is not ready, or "" once its replica has caught up.
 
-        While a node is not ready, stopping another node could cost the store its quorum.
+        While a node is not ready, stopping another node could make the store lose its quorum.
         """
         copy, own = self._store.replica_state, self._store.own
         if failure := own.failure:

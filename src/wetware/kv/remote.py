@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 
 class ReplicaConnector(NamedTuple):
-    """A node with a replica: functions that return its Raft capability and its store handle."""
+    """The functions that connect to another node's replica: one for Raft, and one for its store handle."""
 
     raft: Callable[[], Awaitable[Raft]]
     store: Callable[[], Awaitable[StoreCapability]]

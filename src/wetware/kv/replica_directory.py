@@ -45,7 +45,7 @@ def new_store_id() -> str:
 
 
 def new_token() -> str:
-    """Generate the token that identifies one start of a replica."""
+    """Generate a random token that identifies one startup of a replica."""
     return secrets.token_hex(8)
 
 
@@ -145,7 +145,7 @@ class ReplicaDirectory:
         return {str(note.parent): note.read_text(errors="replace")[:1000].strip() for note in notes}
 
     def history(self) -> History:
-        """Read the start history of the Raft members. Raises `LocalError` if the file is damaged."""
+        """Read the startup history of the Raft members. Raises `LocalError` if the file is damaged."""
         path = self._path / "history"
         try:
             return decode(read_private(path, 1 << 20)) if path.exists() else {}
@@ -153,7 +153,7 @@ class ReplicaDirectory:
             raise self._damage_error(f"{path} is damaged") from None
 
     def save_history(self, history: History) -> None:
-        """Write the start history of the Raft members durably. Raises `LocalError` on failure."""
+        """Write the startup history of the Raft members durably. Raises `LocalError` on failure."""
         write_private(self._path / "history", encode(history), replace=True)
         try:  # if a power failure undid the rename, the replica would look like an old copy
             descriptor = os.open(self._path, os.O_RDONLY)

@@ -61,11 +61,11 @@ class Verdict(NamedTuple):
 
 
 class ReplicaGuard:
-    """Detects rolled-back or cloned replicas by comparing start histories with the other replicas.
+    """Detects rolled-back or cloned replicas by comparing startup histories with the other replicas.
 
     Attributes:
-        history: the recorded starts of each Raft member.
-        conflicts: the members whose recorded starts conflict, keyed by the peer that disagrees.
+        history: the startup history of each Raft member.
+        conflicts: the members whose startup histories conflict, keyed by the peer that disagrees.
     """
 
     def __init__(
@@ -96,7 +96,7 @@ class ReplicaGuard:
             self.history = history
 
     async def receive(self, peer: str, member: int, data: bytes) -> bool:
-        """Merge another replica's start history into this one. Return False if the two conflict."""
+        """Merge another replica's startup history into the local one. Return False if the two conflict."""
         theirs = decode(data)
         async with self._history_lock:
             if forked := diverged_members(self.history, theirs) | ({member} & {self._identity.member}):
@@ -122,14 +122,14 @@ class ReplicaGuard:
             return True
 
     def _is_clone(self, member: int, lineage: Lineage) -> bool:
-        """Return whether a member's start history comes from a clone of a node that is still running."""
+        """Return whether a member's startup history comes from a clone of a node that is still running."""
         known = self.history.get(member)
         if known is None or known.peer == lineage.peer or not lineage.extends(known):
             return False
         return self._neighbours.is_store_member(known.peer, self._identity.store, member)
 
     def describe(self, peer: str) -> str:
-        """Describe the start history conflict with the replica on `peer`, for the operator."""
+        """Explain to the operator how this replica's startup history conflicts with the one on `peer`."""
         return (
             f"this node's replica of the store conflicts with that of {peer}: a data directory was restored "
             "from an old copy, or cloned. If no side regains a quorum, run `ww kv recover` on the newest"
@@ -146,7 +146,10 @@ class ReplicaGuard:
         return await self.receive(peer, member, bytes(answer.history)) and answer.accepted
 
     async def link(self, member: int) -> Raft | None:
-        """Connect to another member for Raft. Raises `BrokenError` if the histories conflict."""
+        """Open a Raft connection to another member.
+
+        Raises `BrokenError` if the startup histories conflict.
+        """
         store, neighbours = self._identity.store, self._neighbours
         peers = [peer for peer, copy in neighbours.replicas().items() if copy[:2] == (store, member)]
         if not peers:
@@ -188,7 +191,7 @@ class ReplicaGuard:
             return False
 
     async def check(self) -> Verdict | None:
-        """Exchange start histories with the other replicas, and decide whether to discard this replica."""
+        """Exchange startup histories with the other replicas, and decide whether to discard this replica."""
         node, neighbours, now = self._engine.node, self._neighbours, asyncio.get_running_loop().time()
         copies = neighbours.replicas().items()
         others = {p: c.member for p, c in copies if c.store == self._identity.store and p != neighbours.me}
@@ -218,7 +221,7 @@ class ReplicaGuard:
     async def _decide_verdict(self, others: dict[str, int], now: float) -> Verdict | None:
         """Decide whether to discard this replica because of a conflict or its removal from the Raft group.
 
-        If start histories conflict, this replica yields only to a replica that has a quorum.
+        If startup histories conflict, this replica is discarded only if the other replica has a quorum.
         """
         me, member = self._neighbours.me, self._identity.member
         mine = await self.quorum_at(me)

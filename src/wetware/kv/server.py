@@ -99,9 +99,10 @@ class StoreService(Generic[K]):
         recover: starts a new store from a surviving replica, and returns the new store's id.
 
     Attributes:
-        home: this node's peer id and start number, recorded in its leases; empty outside a cluster.
+        home: this node's peer id and boot id, recorded in its leases; empty outside a cluster.
         local_engine: returns the embedded engine if it can accept a write immediately, otherwise None.
-        keep: replicates the blobs that written values name, and returns the records to write with them.
+        keep: replicates the blobs that the written values refer to, and returns the reference records to
+            write along with those values.
     """
 
     def __init__(
@@ -143,11 +144,11 @@ class StoreService(Generic[K]):
         return StoreHandle(self, holder)
 
     def peer_handle(self) -> StoreHandle:
-        """Return a handle for another node, which also reaches internal records."""
+        """Return a store handle for use by another node. The handle can also access internal records."""
         return StoreHandle(self, self.handle().holder, whole=True)
 
     def usage(self, account: object) -> Usage:
-        """Return the tracker of the bytes that an account stores."""
+        """Return the object that tracks how many bytes an account stores."""
         name = str(account)
         if name not in self._usages:
             on_idle = partial(self._usages.pop, name, None)
@@ -173,7 +174,7 @@ class StoreService(Generic[K]):
     def internal_handle(
         self, prefix: str, account: K | None = None, admit: Admit | None = None
     ) -> StoreHandle:
-        """Return a handle for the internal records below a prefix, which ordinary handles cannot reach.
+        """Return a handle for the internal records below a prefix. Ordinary handles cannot access them.
 
         `admit` is called with the puts and deletes of each transaction, and rejects it by raising.
         """

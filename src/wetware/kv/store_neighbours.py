@@ -42,7 +42,7 @@ class StoreNeighbours:
     Args:
         peers: the connections to the other nodes.
         records: returns the records of all nodes, with their last heartbeats.
-        start: the random number that identifies this start of the node.
+        start: the node's boot id, a random number that changes each time the node starts.
         ns: the cluster's namespace.
         own: returns the state of this node's replica.
         member: returns this node's `Member` server.
@@ -235,7 +235,7 @@ class StoreNeighbours:
         return next((entry.removeprefix("name=") for entry in meta if entry.startswith("name=")), "")
 
     def is_store_member(self, peer: str, store: str, member: int) -> bool:
-        """Return whether a living node claims to be a member of a store."""
+        """Return whether a live node claims to be a member of a store."""
         return self.replicas().get(peer, ReplicaState())[:2] == (store, member)
 
     def replica_connector(self, peer: str) -> ReplicaConnector:

@@ -58,7 +58,7 @@ class Usage:
     Args:
         engine: returns the engine.
         account: the account's name.
-        records: the key prefix of its records.
+        records: the key prefix of the account's usage records.
         on_idle: called once the account has not written for `IDLE_SECONDS`.
     """
 
@@ -76,7 +76,7 @@ class Usage:
         self._last_write_at = 0.0
 
     def close(self) -> None:
-        """Stop watching the records."""
+        """Stop watching the account's usage records."""
         if self._following is not None:
             self._following.cancel()
 
@@ -189,7 +189,7 @@ class Usage:
 
     # --- writes through all nodes
     async def _follow(self) -> None:
-        """Start watching the records if necessary, and wait until they are loaded."""
+        """Start watching the account's usage records if necessary, and wait until they are loaded."""
         loop = asyncio.get_running_loop()
         self._last_write_at = loop.time()
         if self._following is None or self._following.done():
@@ -230,7 +230,7 @@ class Usage:
             self._on_idle()
 
     async def _read(self) -> int:
-        """Read all records, and return the revision from which to watch them."""
+        """Read all of the account's usage records, and return the revision from which to watch them."""
         since, after, more = None, "", True
         found = {}
         while more:

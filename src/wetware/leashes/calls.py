@@ -30,7 +30,7 @@ _SECRET_NAME: Final = re.compile(
 
 @record(frozen=True, slots=True)
 class LeashedCall:
-    """The record of one call through a leash.
+    """The record of one call through a revocable proxy (leash).
 
     Attributes:
         method: The name of the method or function.

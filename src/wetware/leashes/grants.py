@@ -38,7 +38,7 @@ def _rules(table: Mapping[str, Any]) -> Rules:
 
 
 def check(policy: Policy) -> None:
-    """Validate all leash rules of a policy. Raises `LocalError` for an invalid one."""
+    """Validate the call restrictions (leash rules) of a policy. Raises `LocalError` for an invalid rule."""
     for grant in (policy.default, *policy.accounts.values()):
         for name, table in ({} if grant is None else grant.leashes).items():
             try:
@@ -62,7 +62,7 @@ class LeashedGrants:
         self._rules = {key: rules for key, rules in self._rules.items() if key[0] != account}
 
     def apply_leash(self, account: PeerId, grant: Grant, name: str, given: Any) -> Any:
-        """Wrap a capability for an account's session in a leash, if the policy defines one.
+        """Wrap a capability of an account's session in a revocable proxy (leash), if the policy defines one.
 
         Raises `LimitError` if the node has too many call counters.
         """

@@ -84,9 +84,9 @@ def leash(
             returns True to allow it. For individual methods, pass a mapping from method names to approvers,
             or a list of method names that the user must approve.
         record: Called with each call once it has finished. Pass `print` for one line per call.
-        until: The time from now after which the leash is revoked: seconds, or text such as "10m".
+        until: The duration after which the proxy is revoked: a number of seconds, or text such as "10m".
         dry_run: Whether to record calls without performing them. Functions then return None, and HTTP
-            requests an empty response.
+            requests return an empty response.
         shown: Whether `ww ui` shows the latest calls to the user who runs this program, and can revoke the
             leash.
 
@@ -174,7 +174,7 @@ class Leash:
 
     @property
     def client(self) -> Client:
-        """The leashed capability, to be granted to a guest."""
+        """The capability for this proxy, which can be granted to a guest."""
         if self._client is None:
             self._loop = asyncio.get_running_loop()
             self._client = self._membrane.wrap(self._target)

@@ -42,7 +42,7 @@ class NeedsApproval:
 
 
 class Rules:
-    """The rules of one leash, and its remaining call counts.
+    """The call rules of one revocable proxy (leash), and the numbers of calls that are still allowed.
 
     Args:
         only: The names of the methods that can be called; None for all.

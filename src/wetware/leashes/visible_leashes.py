@@ -53,7 +53,7 @@ class VisibleLeash:
 
 
 class LeashesServer(Leashes_Server):
-    """Serves a program's leashes to its user.
+    """Lets a program's user list and revoke the program's capability proxies (leashes).
 
     Args:
         shown: Returns the visible leashes.
@@ -63,7 +63,7 @@ class LeashesServer(Leashes_Server):
         self._shown = shown
 
     async def list(self, *, context: Any) -> Any:
-        """Return the visible leashes."""
+        """Return the capability proxies (leashes) that the user may see."""
         return {
             "leashes": [
                 {
@@ -79,7 +79,7 @@ class LeashesServer(Leashes_Server):
         }
 
     async def revoke(self, *, id: str, context: Any) -> Any:  # noqa: A002 - the schema's
-        """Revoke one leash, or all if `id` is empty."""
+        """Revoke one capability proxy (leash), or all of them if `id` is empty."""
         for each in self._shown():
             if id in ("", each.id):
                 each.revoke()

@@ -40,7 +40,7 @@ class Access(Protocol):
         """Run a request against the account's job, service and function records in the key-value store."""
 
     async def blobs(self, request: Callable[[Blobs], Awaitable[T]], /) -> T:
-        """Run a request against the blobs of a node."""
+        """Run a request against a node's blob store."""
 
     async def refusal_reason(self, spec: Mapping[str, Any], /) -> str:
         """Return why the connected node would refuse work with these arguments, or "" if it would not."""

@@ -72,7 +72,7 @@ async def store_answer(store: Store, address: str, answer: Any, *, shown: Wait |
 
 
 def _is_future_wait(function: Function, number: int) -> bool:
-    """Return True if the function has not reached the wait with this number yet, but still may."""
+    """Return True if the durable function has not yet reached wait number `number`, but may do so later."""
     if function.turn and not (function.runtime or function.holder or function.asks):
         return False  # an older node saved it, and did not record which waits are over
     # While a turn runs, the record may lack waits below those that it lists.

@@ -36,7 +36,10 @@ STORE_POLL_INTERVAL_SECONDS: Final = 0.5
 
 
 class WorkExtension(Extension):
-    """Runs the cluster's durable work on this node, and gives accounts their records and secrets."""
+    """The node extension that runs jobs, services and durable functions.
+
+    It also gives each account access to its own work records and secrets.
+    """
 
     grants = frozenset({"jobs", "secrets"})
     _cluster: ClusterContext
@@ -58,7 +61,7 @@ class WorkExtension(Extension):
 
     @cached_property
     def follower(self) -> IndexFollower:
-        """The index of all accounts' work, for monitoring."""
+        """The object that maintains an in-memory index of all accounts' work, for monitoring."""
         from wetware.work.monitor.follower import IndexFollower
 
         return IndexFollower(self._kv.store)

@@ -38,10 +38,10 @@ def may_see_questions(policy: Policy, asker: str, recipient: PeerId) -> bool:
 
 
 class FunctionQuestions:
-    """An approval `Source` that lists the questions that durable functions have asked people.
+    """An `ApprovalSource` that lists the questions that durable functions have addressed to people.
 
     Args:
-        store: returns the records of work, or None while the cluster has no store.
+        store: returns the store handle for work records, or None while the cluster has no store.
         includes: returns whether the questions of an account's functions are included.
     """
 
@@ -108,7 +108,10 @@ class FunctionQuestions:
             return
 
     async def _waits(self) -> AsyncIterator[tuple[Store, Wait]]:
-        """Yield each unanswered question to a person, with the key prefix of its account's functions."""
+        """Yield each unanswered question that is addressed to a person.
+
+        Each question comes with the key prefix under which the asking account's functions are stored.
+        """
         store = self._store()
         account = ""
         while store is not None:

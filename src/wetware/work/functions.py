@@ -87,7 +87,7 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 class FunctionSpec(CommonWorkSpec, total=False):
-    """The inputs, rights and limits of a function.
+    """The inputs, permissions and limits of a durable function.
 
     Attributes:
         values: global variables, by name.
@@ -108,7 +108,7 @@ class FunctionSpec(CommonWorkSpec, total=False):
 
 @dataclass(frozen=True, slots=True)
 class FunctionState:
-    """The state of a function.
+    """The state of a durable function.
 
     Attributes:
         name: the name of this instance of the function.
@@ -116,8 +116,9 @@ class FunctionState:
         until: when its next timer expires, in seconds since the epoch; None if it has no timer.
         asks: the answers that the function is waiting for, by address. Each entry has the addressee (if any)
             and the question.
-        lines: the source lines at which it waits.
-        stays: what keeps it from being suspended or, if it is waiting, from being started.
+        lines: the source lines at which the function is waiting.
+        stays: the reasons why the function cannot be suspended. If the function is waiting, these are the
+            reasons why it cannot be started.
         reason: its exit reason; None until it has finished.
         warnings: why some of its questions may never be answered.
     """
@@ -170,8 +171,8 @@ class Functions:
         """Start a function, and return its name. With a `name`, this call is idempotent.
 
         Args:
-            function: a Python function, whose source is sent; source, whose last function is called; or the
-                name of a registered function.
+            function: one of three things: a Python function (its source code is sent), source code (the last
+                function that it defines is called), or the name of a registered function.
             *arguments: its arguments, as plain data.
             name: the name of the new instance; by default, a generated unique name.
             **spec: its inputs, rights and limits: see `FunctionSpec`.
@@ -256,7 +257,7 @@ class Functions:
         return [item.key.removeprefix(REGISTERED_PREFIX) for item in await self._items(REGISTERED_PREFIX)]
 
     async def unregister(self, name: str) -> None:
-        """Remove a registration. Functions that were started from it continue."""
+        """Unregister a function. Instances that have already been started keep running."""
         _check_name(name)
         await self._request(lambda store: store.delete(f"{REGISTERED_PREFIX}{name}"))
 
@@ -344,7 +345,8 @@ class Functions:
             answer: plain data.
 
         Raises:
-            LocalError: the wait is over or has an answer, or there is no such function.
+            LocalError: the function is no longer waiting for this answer, the answer was already given, or
+                there is no such function.
         """
         if not await self._request(partial(store_answer, address=str(address), answer=answer)):
             raise LocalError(
@@ -371,7 +373,7 @@ class Functions:
 def _build_definition(
     function: Callable[..., Any] | str, spec: Mapping[str, Any], method: str
 ) -> FunctionDefinition:
-    """Validate a function and its settings; return their record, without arguments."""
+    """Validate a function and its settings, and return a definition record that has no arguments yet."""
     if "secrets" in spec:
         raise LocalError(
             "a function cannot take `secrets`, since its memory is saved unencrypted: use "

@@ -77,7 +77,7 @@ async def _next_result(results: AsyncGenerator[JobResult, None]) -> dict[str, An
 
 
 class QueueObject:
-    """A queue of jobs; the methods are those of `Jobs`."""
+    """A job queue as seen by a guest program. Its methods correspond to those of `Jobs`."""
 
     def __init__(self, jobs: Jobs) -> None:
         self._jobs = jobs
@@ -123,7 +123,7 @@ class QueueObject:
 
 
 class FunctionsObject:
-    """The functions of an account; the methods are those of `Functions`."""
+    """An account's durable functions as seen by a guest program. Its methods mirror those of `Functions`."""
 
     def __init__(self, functions: Functions) -> None:
         self._functions = functions
@@ -159,7 +159,7 @@ class FunctionsObject:
 
     @_with_builtin_errors
     async def output(self, name: str) -> tuple[str, str] | None:
-        """Return the stdout and stderr so far of an unfinished function."""
+        """Return the stdout and stderr that an unfinished function has written so far."""
         return await self._functions.output(name)
 
     @_with_builtin_errors
@@ -178,7 +178,10 @@ def _item(item: Item) -> dict[str, Any]:
 
 
 class StoreObject:
-    """A prefix of the key-value store; the methods are those of `Store`, and items are mappings."""
+    """A prefix of the key-value store as seen by a guest program.
+
+    Its methods correspond to those of `Store`, but items are returned as mappings.
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -191,7 +194,10 @@ class StoreObject:
 
     @_with_builtin_errors
     async def items(self, prefix: str = "", after: str = "") -> list[dict[str, Any]]:
-        """Return a page of the items whose keys follow `after`; an empty page is the end."""
+        """Return a page of the items whose keys follow `after`.
+
+        An empty page means that there are no more items.
+        """
         page = await self._store.capability.list(prefix=prefix, after=after)
         return [_item(item_of(found)) for found in page.items]
 
@@ -217,7 +223,7 @@ class StoreObject:
 
 
 class ServiceObject:
-    """A service; the methods are those of `Service`."""
+    """A service as seen by a guest program. Its methods correspond to those of `Service`."""
 
     def __init__(self, service: Service) -> None:
         self._service = service

@@ -100,7 +100,7 @@ def validate_files(files: object) -> dict[str, bytes]:
 
 
 def parse_rate(given: float | str) -> float:
-    """Return a rate per second. Raises `LocalError`."""
+    """Parse a rate limit, and return it as starts per second. Raises `LocalError` if it is invalid."""
     count, slash, unit = str(given).partition("/")
     try:
         rate = float(count) / (parse_duration(unit if unit[:1].isdigit() else f"1{unit}") if slash else 1)
@@ -112,7 +112,7 @@ def parse_rate(given: float | str) -> float:
 
 
 def distinct_keys(keys: tuple[str, ...]) -> list[str]:
-    """Return keys without duplicates, which a transaction would reject."""
+    """Return the keys with duplicates removed, because a transaction rejects duplicate keys."""
     for key in keys:
         if not isinstance(key, str):
             raise LocalError(f"invalid job key {key!r:.60}: pass each key as a string of its own")
@@ -127,7 +127,7 @@ def check_types(kind: type, **arguments: object) -> None:
 
 
 async def source_of(program: object, stored: Mapping[str, Any]) -> tuple[str | bytes, str]:
-    """Return the source of a queue's program, or the content and the suffix of its file."""
+    """Return a queue's program as source code, or as the content and the suffix of a program file."""
     suffix, source = "", program if isinstance(program, str) else b""
     if inspect.isfunction(program):
         source = source_with_call(

@@ -52,8 +52,8 @@ class Attempt(NamedTuple):
     Attributes:
         number: its number, from 1.
         node: the peer id of the node that ran it.
-        started: its start, in seconds since the epoch.
-        ended: its end; None while it runs, or if its node was lost.
+        started: the start time, in seconds since the epoch.
+        ended: the end time; None while the attempt is running, or if its node was lost.
         error: why it failed; empty if it did not.
     """
 
@@ -96,10 +96,10 @@ class JobState(_JobFields):
         state: `waiting`, `running`, `done` or `failed`.
         begun: the number of attempts so far.
         reason: the exit reason of its last attempt; None if it has no result yet.
-        waiting: for a waiting job, the nodes that are not starting it, each with its reason and the time
-            since which it applies.
+        waiting: for a waiting job, the nodes that decline to start the job. Each entry gives the node's
+            reason and the time at which the problem began.
         attempts: its attempts so far.
-        due: the earliest start of a job that was delayed or will be retried, in seconds since the epoch.
+        due: the earliest start time of a job that was delayed or will be retried, in seconds since the epoch.
     """
 
     # These are not fields of the tuple, so that programs that unpack its four fields keep working.

@@ -228,11 +228,12 @@ class Jobs(QueueRecords):
         """Add jobs, which start in this order. Return how many of them are new.
 
         Args:
-            jobs: the item of each job, by key; or keys alone, each of which is its job's item. A key that
-                already has a job or a result is ignored.
+            jobs: a mapping from each job's key to its input (item), or just the keys, in which case each key
+                is also used as the item. A key that already has a job or a result is ignored.
             priority: jobs with a higher priority start first.
             delay: how long the jobs wait before they may start.
-            files: the files of single jobs, by key and file name, in addition to those of the queue.
+            files: additional files for individual jobs, by job key and then by file name. Each job also gets
+                the queue's files.
 
         Raises:
             LocalError: an argument is invalid; no job was added.
@@ -283,7 +284,7 @@ class Jobs(QueueRecords):
     async def _add_with_blobs(
         self, key: str, job: Job, files: Mapping[str, bytes] | None, *, large: bool
     ) -> int:
-        """Add a job whose item or files are blobs. Return 1 if it is new."""
+        """Add a job whose input or files are stored as blobs. Return 1 if the job is new."""
 
         async def stored(data: object) -> str:
             content = plain_data.encode(data, large_numbers=True)
@@ -422,7 +423,7 @@ class Jobs(QueueRecords):
             cron: instead of `every`, a cron expression such as "0 3 * * mon-fri" or "@daily".
             zone: the time zone of the cron expression.
             priority: as for `add`.
-            skip_if_running: add no job while the schedule's previous one is waiting or running.
+            skip_if_running: whether to skip a run if the schedule's previous job is still waiting or running.
 
         Raises:
             LocalError: an argument is invalid.
@@ -450,7 +451,7 @@ class Jobs(QueueRecords):
                 return
 
     async def schedules(self) -> dict[str, Timetable]:
-        """Return the schedules, by key; `due` is the next time of each, in seconds since the epoch."""
+        """Return the schedules by key. Each schedule's `due` is its next run time, as a Unix timestamp."""
         found = {}
         for key, item in (await self._by_key(SCHEDULE_PREFIX)).items():
             try:
@@ -468,7 +469,10 @@ class Jobs(QueueRecords):
         await self._delete([f"{kind}{key}" for key in distinct_keys(keys) for kind in _JOB_RECORD_KINDS])
 
     async def clear(self) -> None:
-        """Remove the queue: its program, schedules, jobs and results. A service of the same name stays."""
+        """Remove the queue: its program, schedules, jobs and results.
+
+        A service with the same name is not removed.
+        """
         await self._send_request(lambda store: store.delete(QUEUE_CONFIG_KEY, PROGRAM_KEY, QUEUE_CLAIM_KEY))
         for kind in (SCHEDULE_PREFIX, *_JOB_RECORD_KINDS):
             await self._delete([item.key for item in await self._items(kind)])

@@ -84,7 +84,7 @@ class QueueRecords:
         return found
 
     async def warn_if_waiting(self) -> None:
-        """Log a warning for each new entry of `waiting`."""
+        """Log a warning for each newly reported reason why this queue's work cannot start."""
         for each in await self.waiting():
             self.warn(str(each))
 

@@ -135,8 +135,8 @@ class ServiceState:
         trouble: why the last update was rolled back; empty if it was not.
         where: the placement conditions.
         copies: the replicas, by number.
-        waiting: the nodes that are not starting its replicas, each with its reason and the time since which
-            it applies.
+        waiting: the nodes that decline to start the service's replicas. Each entry gives the node's reason
+            and the time at which the problem began.
     """
 
     name: str
@@ -218,10 +218,10 @@ class Service:
 
         Args:
             program: a program's file, directory or bytes.
-            replicas: the number of replicas; by default the present number, or 1 for a new service.
-            where: the conditions for a node, such as "gpu=yes".
-            max_surge: 1 to have each new replica ready before an update stops the old one; by default the
-                present setting, or 0 for a new service.
+            replicas: the number of replicas; by default the current number, or 1 for a new service.
+            where: the conditions that a node must meet to run a replica, such as "gpu=yes".
+            max_surge: 1 to make an update wait until each new replica is ready before it stops the old
+                replica; by default the current setting, or 0 for a new service.
             fetch_packages: whether to fetch and bundle the packages in a Python file's `# /// script` header.
             **spec: what each replica is given: see `ServiceSpec`.
 
@@ -269,7 +269,7 @@ class Service:
             where: as for `run`.
             max_surge: as for `run`.
             fetch_packages: as for `run`.
-            **spec: as for `run`. Give all of it: nothing is inherited from the previous version.
+            **spec: as for `run`. Pass every setting, because nothing is inherited from the previous version.
 
         Raises:
             LocalError: there is no such service, an argument is invalid, or the program cannot be read.
@@ -350,7 +350,7 @@ class Service:
         """Wait until all replicas are ready with the desired version, and return the state.
 
         Raises:
-            RemoteError: the update was rolled back, a replica keeps failing, or no node starts one. The
+            RemoteError: the update was rolled back, a replica keeps failing, or no node starts a replica. The
                 message says why. The service stays declared, and nodes keep trying.
             LocalError: there is no such service.
         """

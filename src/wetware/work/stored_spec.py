@@ -34,7 +34,7 @@ class CommonWorkSpec(TypedDict, total=False):
         capabilities: the functions and objects that the program may call, by variable. Each is a name in the
             cluster's capability store, such as `cluster/shop`; or a queue, a service, `functions` or a store
             prefix.
-        call_timeout: how long a call waits for its object to be offered; None for no limit.
+        call_timeout: how long a call waits for a program to provide the called object; None for no limit.
         patience: the former name of `call_timeout`.
         secret_headers: request headers that the program never sees, as `{HOST: {HEADER: SECRET}}`.
     """
@@ -92,7 +92,7 @@ def stored_spec(spec: Mapping[str, Any], declared: type, function: str) -> dict[
 
 
 def seconds_of(given: float | str | dt.timedelta) -> float:
-    """Return a duration in seconds. Raises `LocalError`."""
+    """Convert a duration to seconds. Raises `LocalError` if it is invalid."""
     try:
         if isinstance(given, dt.timedelta):
             seconds = given.total_seconds()
@@ -110,7 +110,7 @@ def seconds_of(given: float | str | dt.timedelta) -> float:
 
 
 def _check_types(spec: Mapping[str, Any]) -> None:
-    """Reject arguments that would fail only later, on a node."""
+    """Reject invalid arguments now, instead of letting them fail later on a node."""
     for name in ("values", "files", "env", "dirs", "capabilities"):
         given = spec.get(name) or {}
         if not isinstance(given, Mapping) or not all(isinstance(key, str) for key in given):

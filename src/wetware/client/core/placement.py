@@ -168,7 +168,8 @@ def least_loaded(
 
     Args:
         nodes: the nodes to choose from.
-        placed: by peer id, extra load from recent placements that the published load may not include yet.
+        placed: the extra load on each node, keyed by peer id. It comes from recently placed programs, which
+            the node's published load may not include yet.
         missing: the fraction of the required data that each node lacks, from 0 to 1, by peer id.
 
     Raises:

@@ -119,7 +119,7 @@ class GaveUp:
     """The supervisor has stopped all children because the restart limit was exceeded.
 
     Attributes:
-        why: a message with the last child to exit and the number of exits.
+        why: a message that names the child that exited last, and gives the number of exits.
     """
 
     why: str
@@ -339,7 +339,7 @@ class Supervision:
         self._finished_count += state == _DOWN and not child.wanted
 
     def _disable_restart(self, child: _Child) -> None:
-        """Mark a child as never to be started again."""
+        """Prevent a child from being started again."""
         self._finished_count += child.is_waiting
         child.wanted = False
 

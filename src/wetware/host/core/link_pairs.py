@@ -138,7 +138,8 @@ class LinkCoordinator(Generic[P, T]):
 
         Args:
             pair: the two processes.
-            stands: when linking, whether this node's half still exists. If not, the local process is exiting.
+            stands: when linking, whether this node's half of the link still exists. If it does not, the local
+                process is exiting.
         """
         state, token, linked = self._finish_step(pair)
         state.linked = linked and stands

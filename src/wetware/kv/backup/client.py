@@ -54,7 +54,7 @@ _log: Final = logging.getLogger("wetware.store")
 
 
 def _ignore_progress(unit: str, done: int, total: int) -> None:
-    """Ignore progress."""
+    """Do nothing. This is the default progress callback."""
 
 
 def backups_of(session: Session) -> Backups:
@@ -75,7 +75,7 @@ async def take_backup(
 
     Raises:
         LocalError: the file cannot be written.
-        RemoteError: no node has a named blob, and `allow_missing` is false.
+        RemoteError: a blob that a key refers to is missing from all nodes, and `allow_missing` is false.
     """
     try:
         with _atomic_write(path) as file, tempfile.TemporaryFile(dir=path.parent) as spool:

@@ -47,8 +47,8 @@ class Summary:
     Attributes:
         revision: the store's version at the time of the backup.
         keys: the number of keys, including wetware's own records.
-        blobs: the number of blobs that the keys name and the backup has.
-        missing_blobs: the CIDs of named blobs that no node had.
+        blobs: the number of blobs in the backup. These are blobs that the keys refer to.
+        missing_blobs: the CIDs of the blobs that keys refer to, but that no node had.
         time: when the backup was taken, in ISO 8601.
     """
 
@@ -78,7 +78,7 @@ class BackupWriter:
         self.write(_FRAME.pack(kind, len(payload) + following) + payload)
 
     def mark(self) -> None:
-        """Remember the position for `rewind`."""
+        """Remember the current file position, so that `rewind` can return to it."""
         self._mark = self._file.tell(), self._hash.copy()
 
     def rewind(self) -> None:
@@ -99,7 +99,7 @@ class BackupReader:
 
     Args:
         file: the open file.
-        name: its name in errors.
+        name: the file's name, for error messages.
         progress: called with the bytes verified so far, and their total.
 
     Attributes:

@@ -128,7 +128,7 @@ async def _pages(items: Iterator[Item]) -> AsyncIterator[Sequence[Item]]:
 
 
 class _Transfer:
-    """The state of a backup or restore in progress: it tracks the blobs that its items reference."""
+    """The state of a backup or restore in progress, including the blobs that its keys refer to."""
 
     def __init__(self) -> None:
         self.active = True

@@ -20,7 +20,7 @@ __all__ = ["EmbeddedRestore", "RestoreTarget"]
 
 
 class RestoreTarget(Protocol):
-    """One restore into an engine. No reader sees any item before `commit`."""
+    """Restores one backup into a storage engine. The items are invisible to readers until `commit`."""
 
     async def start(self, check_empty: Callable[[], Awaitable[None]]) -> None:
         """Prepare the store. `check_empty` raises an error if the restore would overwrite existing data."""
@@ -29,7 +29,7 @@ class RestoreTarget(Protocol):
         """Add items with their original versions."""
 
     async def commit(self, floor: int) -> None:
-        """Start serving the items. Later writes get versions above `floor`."""
+        """Make the restored items visible to readers. Later writes get versions above `floor`."""
 
     async def abort(self) -> None:
         """Discard the items."""

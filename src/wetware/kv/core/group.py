@@ -92,11 +92,12 @@ class ReplicaState(NamedTuple):
 
 
 class Route(NamedTuple):
-    """The route for a request to the store.
+    """Describes which replica of the key-value store a request is sent to.
 
     Attributes:
-        kind: `here` uses this node's replica. `found` creates a store on this node and uses it. `at` uses the
-            replica of any node in `peers`. `ask` has the first node in `peers` create a store, and uses that.
+        kind: "here" to use this node's replica; "found" to create a new store on this node and use it; "at"
+            to use the replica of any node in `peers`; or "ask" to ask the first node in `peers` to create a
+            new store, and then use that store.
         peers: the peer ids of those nodes, in order of preference.
     """
 
@@ -105,7 +106,7 @@ class Route(NamedTuple):
 
 
 def choose_route(me: str, copies: Mapping[str, ReplicaState]) -> Route:
-    """Choose the route for a request of this node.
+    """Choose the replica of the key-value store to which this node sends a request.
 
     Args:
         me: this node's peer id.

@@ -20,13 +20,13 @@ MAX_MEMBERS: Final = 32
 
 
 class Lineage(NamedTuple):
-    """The recorded starts of one Raft member, which reveal whether its data was rolled back or cloned.
+    """The startup history of one Raft member, used to detect that its data was rolled back or cloned.
 
     Attributes:
-        peer: the peer id of its node at the last start.
+        peer: the peer id that the member's node had at the latest startup.
         name: that node's `name` metadata.
-        dropped: the number of earlier starts that are not listed.
-        starts: the random token and the number of checkpoints of each start, oldest first.
+        dropped: the number of earlier startups that are no longer listed in `starts`.
+        starts: for each startup, oldest first, its random token and its number of checkpoints.
     """
 
     peer: str = ""
@@ -35,7 +35,7 @@ class Lineage(NamedTuple):
     starts: tuple[tuple[str, int], ...] = ()
 
     def started(self, token: str, peer: str, name: str) -> Lineage:
-        """Return a copy of this start history with one more start appended."""
+        """Return a copy of this startup history with one more startup appended."""
         starts = (*self.starts, (token, 0))
         return Lineage(
             peer,
@@ -45,12 +45,12 @@ class Lineage(NamedTuple):
         )
 
     def checkpointed(self) -> Lineage:
-        """Return a copy of this start history in which the latest start has one more checkpoint."""
+        """Return a copy of this startup history in which the latest startup has one more checkpoint."""
         token, count = self.starts[-1]
         return self._replace(starts=(*self.starts[:-1], (token, count + 1)))
 
     def extends(self, other: Lineage) -> bool:
-        """Return whether this start history equals `other` or is a continuation of it."""
+        """Return whether this startup history equals `other` or is a continuation of it."""
         if not other.starts:
             return True
         at = other.dropped + len(other.starts) - 1 - self.dropped
@@ -65,7 +65,7 @@ History = dict[int, Lineage]
 
 
 def diverged_members(mine: History, theirs: History) -> set[int]:
-    """Return the ids of the Raft members whose recorded starts conflict between the two histories."""
+    """Return the ids of the Raft members whose entries conflict between two startup histories."""
     shared = mine.keys() & theirs.keys()
     return {
         each for each in shared if not (mine[each].extends(theirs[each]) or theirs[each].extends(mine[each]))
@@ -73,7 +73,7 @@ def diverged_members(mine: History, theirs: History) -> set[int]:
 
 
 def merge_histories(mine: History, theirs: History, members: set[int]) -> History:
-    """Merge two histories that do not conflict.
+    """Merge two startup histories that do not conflict.
 
     The result covers at most `MAX_MEMBERS` Raft members, and prefers those listed in `members`.
     """
@@ -83,7 +83,7 @@ def merge_histories(mine: History, theirs: History, members: set[int]) -> Histor
 
 
 def encode(history: History) -> bytes:
-    """Serialize a history, for its file and for other nodes."""
+    """Serialize a startup history, to write it to a file or send it to other nodes."""
     return json.dumps(history).encode()
 
 

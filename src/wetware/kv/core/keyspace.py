@@ -61,7 +61,7 @@ class State(NamedTuple):
         revision: the revision of the last change.
         size: the total bytes of all keys and values.
         leases: the active leases.
-        rows: the items by key, unordered: `ROW`, then the value.
+        rows: the items by key, unordered. Each is encoded as a `ROW` header followed by the value.
         events: the revision of the last compacted event, and the fields of all retained events.
     """
 

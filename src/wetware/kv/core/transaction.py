@@ -34,7 +34,7 @@ class Item(NamedTuple):
         value: bytes.
         version: the revision of the key's last write.
         created: the revision at which the key was created.
-        lease: the lease whose end deletes the key; 0 for none.
+        lease: the lease that the key is attached to, or 0 for none. The key is deleted when the lease ends.
     """
 
     key: str
@@ -108,7 +108,7 @@ class Transaction(NamedTuple):
 
 
 class Committed(NamedTuple):
-    """The outcome of a transaction. It is true if the transaction was applied.
+    """The outcome of a transaction. The object is truthy if the transaction was applied.
 
     Attributes:
         done: whether all versions matched, and the writes were applied.

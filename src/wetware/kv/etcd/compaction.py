@@ -48,7 +48,10 @@ class Compactor:
         self._failure = ""
 
     async def run(self) -> None:
-        """Compact or check periodically, until cancelled. Each problem is logged once."""
+        """Periodically compact etcd's history or check for problems, until cancelled.
+
+        Each problem is logged once.
+        """
         interval, reported = CHECK_INTERVAL_SECONDS, False
         if self._retention is not None:
             interval = min(interval, self._retention / SAMPLES_PER_RETENTION)

@@ -70,7 +70,7 @@ class Connection:
 
     @property
     def current(self) -> Member | None:
-        """The member in use; None until one has responded."""
+        """The etcd member that receives requests; None until a member has responded."""
         return self._current
 
     async def close(self) -> None:
@@ -125,7 +125,7 @@ class Connection:
             self._pending.pop(timeout, None)
 
     def interrupt(self) -> None:
-        """Interrupt all pending calls, which would hang after a failover or a new Raft term."""
+        """Interrupt all pending calls, because they would hang after a failover or a change of Raft term."""
         now = asyncio.get_running_loop().time()
         for timeout, grace in self._pending.items():
             if not timeout.expired():

@@ -45,7 +45,7 @@ log: Final = logging.getLogger("wetware.store")
 
 
 class EtcdEngine:
-    """A store in etcd; an `Engine`.
+    """An `Engine` that keeps the key-value store in etcd.
 
     Args:
         address: the address of the etcd cluster.

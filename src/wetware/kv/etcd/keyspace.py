@@ -79,7 +79,10 @@ class EtcdKeyspace:
         return self.rpc.RequestOp(request_delete_range=request)
 
     def compare_revision(self, key: str, revision: int) -> Any:
-        """Build a comparison of a key's last revision; 0 stands for a missing key."""
+        """Build an etcd condition that requires a key to have been last modified at `revision`.
+
+        A `revision` of 0 requires the key to be absent.
+        """
         compare = self.rpc.Compare
         return compare(key=self.key(key), target=compare.MOD, result=compare.EQUAL, mod_revision=revision)
 

@@ -38,11 +38,11 @@ _ROW: Final = struct.Struct("<8sQQ")  # digest of the key, version, created
 
 
 class Numbering(NamedTuple):
-    """The mapping from etcd revisions to store versions, which a restore saves in a marker key.
+    """The mapping from etcd revisions to store versions. Restoring a backup saves it in a marker key.
 
     Attributes:
         revision: the revision at which the marker was written; 0 if the store was never restored.
-        offset: the difference between a later revision's version and that revision.
+        offset: the store version minus the etcd revision, for all revisions after the marker.
         restoring: whether a restore has started and not finished.
     """
 
@@ -78,7 +78,7 @@ def pack_index(items: Iterable[Item]) -> bytes:
 
 
 def original_versions(index: bytes, key: str) -> tuple[int, int] | None:
-    """Return a key's original `version` and `created`; None if the index lacks the key."""
+    """Return the `version` and `created` that a restored key had in the backup; None if not in `index`."""
     at = index.find(_digest(key))
     return None if at < 0 else _ROW.unpack_from(index, at)[1:]
 

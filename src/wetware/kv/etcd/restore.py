@@ -25,7 +25,7 @@ __all__ = ["EtcdRestore"]
 
 
 class EtcdRestore:
-    """One restore into etcd; a `RestoreTarget`."""
+    """A `RestoreTarget` that restores one backup into etcd."""
 
     def __init__(self, keyspace: EtcdKeyspace) -> None:
         self._keyspace = keyspace

@@ -36,7 +36,7 @@ class ClusterApprovals:
     Args:
         policy: Maps account names to accounts.
         peers: Returns the other nodes, or None while there are none.
-        functions: Returns the requests of durable functions that may address an account. Optional.
+        functions: Returns the requests of durable functions that may be addressed to an account. Optional.
     """
 
     def __init__(

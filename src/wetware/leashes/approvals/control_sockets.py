@@ -61,7 +61,7 @@ class ControlConnection:
 
     Attributes:
         questions: The program's approval requests to its user, as a `Source`.
-        leashes: The leashes that the program shows.
+        leashes: The revocable proxies (leashes) that the program lets its user inspect.
     """
 
     def __init__(self, connection: Connection) -> None:

@@ -54,7 +54,7 @@ class _ControlServer(Program_Server):
         return {"questions": QuestionsServer(AddresseeFilter(self.open_questions, _is_current_user))}
 
     async def leashes(self, *, context: Any) -> Any:
-        """Return the leashes that the user can revoke."""
+        """Return the capability proxies (leashes) that the user can revoke."""
         return {"leashes": LeashesServer(lambda: self.shown)}
 
     def _on_new_request(self, question: Question) -> None:

@@ -80,7 +80,7 @@ class Blobs:
             content: the path of a file or directory, or the bytes of a file.
             pin: whether to protect the blob from eviction until it is unpinned.
             name: the blob's name in listings; by default the name of the file or directory.
-            on_progress: a progress callback, called with (bytes that the node has, total bytes).
+            on_progress: a progress callback, called with (bytes already on the node, total bytes).
 
         Raises:
             LocalError: the path does not exist, or contains files that blobs cannot store.
@@ -145,7 +145,7 @@ class Blobs:
         name: str = "",
         on_progress: Callable[[int, int], None] | None = None,
     ) -> None:
-        """Have the node fetch a blob from the other nodes of its cluster.
+        """Ask the node to fetch a blob from the other nodes of its cluster.
 
         Raises:
             RemoteError: no other node has the blob.

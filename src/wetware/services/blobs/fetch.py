@@ -52,7 +52,7 @@ MAX_HOLDERS_IN_ERROR: Final = 8
 
 
 class BlobPeers(Protocol):
-    """The cluster operations that fetching needs."""
+    """The cluster operations that are needed to fetch blobs."""
 
     def others(self) -> Iterable[PeerId]:
         """Return the peer ids of the other nodes."""
@@ -62,7 +62,7 @@ class BlobPeers(Protocol):
 
 
 class BlobFetcher:
-    """Manages the blob transfers to one node.
+    """Manages one node's downloads of blobs from other nodes and clients.
 
     Args:
         store: the store that receives the blobs.
@@ -96,8 +96,8 @@ class BlobFetcher:
             on_progress: a progress callback, called with (bytes received, total bytes).
             slots: limits the caller's concurrent transfers. A shared transfer counts for the caller that
                 started it.
-            pin: called in a thread to pin the blob once it has arrived. It raises `NoBlobError` if the blob
-                has already been evicted, which repeats the fetch.
+            pin: called in a thread to pin the blob once it has arrived. If the blob has already been evicted,
+                the function raises `NoBlobError`, and the fetch is repeated.
             private: whether the node itself is fetching an account's blob (see `IncomingBlob`).
             viewer: the account that fetches.
 

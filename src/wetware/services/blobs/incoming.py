@@ -59,14 +59,14 @@ class WrongPieceError(RemoteError):
 
 
 class IncomingBlob:
-    """A blob that is being received into a store. Close it even if the transfer did not finish.
+    """A blob that is being received into a blob store. Call `close` even if the transfer did not finish.
 
     Args:
         store: the store.
         cid: the blob's CID.
         manifest: the blob's manifest.
         private: whether the node itself is fetching an account's blob, and so may reuse any content.
-        viewer: the account that sends or fetches the blob, and gets a hold on it.
+        viewer: the account that sends or fetches the blob. It is recorded as a user of the blob (see `Hold`).
 
     Attributes:
         here: one byte per piece: 1 if the piece need not be fetched.
@@ -111,7 +111,10 @@ class IncomingBlob:
         store.incoming[cid] = self
 
     def _claim(self) -> None:
-        """Lock the folder and reserve the space. The caller holds the store's lock."""
+        """Lock the transfer's directory and reserve disk space.
+
+        The caller must hold the blob store's lock.
+        """
         self._folder.mkdir(mode=0o700, exist_ok=True)
         self._descriptor = os.open(self._folder, os.O_RDONLY | os.O_CLOEXEC)
         try:
@@ -163,7 +166,7 @@ class IncomingBlob:
         self._copy_pieces()
 
     def _resume(self, key: str) -> None:
-        """Verify the pieces of a file that an earlier transfer wrote, and mark the valid ones as present."""
+        """Verify the pieces that an earlier transfer wrote to a file, and mark the valid ones as present."""
         entry = self.manifest.entries[self._contents[key]]
         numbers = self.manifest.pieces_of(self._contents[key])
         with (self._folder / key).open("rb") as file:
@@ -295,7 +298,7 @@ class IncomingBlob:
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def close(self) -> None:
-        """Unlock the folder, so that another transfer can resume it."""
+        """Unlock the transfer's directory, so that a later transfer can resume the download."""
         if self._store.incoming.get(self._cid) is self:
             del self._store.incoming[self._cid]
         if self._descriptor >= 0:

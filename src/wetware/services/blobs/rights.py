@@ -36,7 +36,7 @@ class BlobRights(NamedTuple):
 
     @classmethod
     def of(cls, account: str, grant: Grant) -> BlobRights:
-        """Return the rights that a grant gives."""
+        """Return the blob access rights that an account's policy grant allows."""
         publishes = BLOBS in grant
         reads_shared = publishes or f"{BLOBS}:read" in grant or not grant.tenant
         viewer = Viewer(account, reads_shared, grant.tenant and not publishes, grant.everything)
@@ -44,7 +44,7 @@ class BlobRights(NamedTuple):
 
 
 class InFlightBytes:
-    """Counts an account's unpinned bytes that cannot be evicted: transfers and open directories."""
+    """Counts the bytes in an account's transfers and open directories: unpinned, but not evictable."""
 
     __slots__ = ("__weakref__", "_open", "_size")
 
@@ -99,7 +99,8 @@ def release_blob(store: BlobStore, cid: BlobCid, viewer: Viewer, *, remove: bool
     The content is kept while another account or a value in the key-value store still refers to it.
 
     Raises:
-        LocalError: the account cannot release any of the blob's holds, or a program is using it.
+        LocalError: the account may not remove any of the blob's `Hold` records, or a program is using the
+            blob.
     """
     access, holds = store.access(cid), store.holds.of(cid.hex)
     if access is None:

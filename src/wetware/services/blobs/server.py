@@ -339,7 +339,7 @@ class BlobsServer(SourceServer, Blobs_Server):
 
 
 class UploadServer(Upload_Server):
-    """An upload as a capability, for the program that writes the blob."""
+    """The capability through which a program uploads a blob."""
 
     __slots__ = ("_handle", "_holder", "_size", "_upload")
 
@@ -377,7 +377,7 @@ class UploadServer(Upload_Server):
 
 
 class BlobVolume(VolumeServer):
-    """A blob as a read-only volume. The blob is not removed while the volume is held."""
+    """Exposes a blob as a read-only volume. The blob is not removed while the volume is held."""
 
     __slots__ = ("_tree",)
 

@@ -67,7 +67,7 @@ def charged_sizes(name: str, manifest: Manifest) -> dict[str, int]:
 
 
 class SpaceManager:
-    """The space accounting of one store.
+    """Tracks the disk usage of one blob store, and evicts blobs to free space.
 
     Args:
         store: the store.
@@ -115,7 +115,7 @@ class SpaceManager:
 
     @contextlib.contextmanager
     def tracking_changes(self) -> Iterator[list[int]]:
-        """Keep the cached count current while the block adds and removes files.
+        """Keep the cached disk usage up to date while a `with` block adds and removes files.
 
         The block appends each file's size to the yielded list, negated for a removal.
         """
@@ -139,10 +139,10 @@ class SpaceManager:
 
     # --- eviction ---
     def free_space(self, needed: int) -> None:
-        """Free space for `needed` bytes, evicting other blobs if necessary.
+        """Make room for `needed` bytes, evicting other blobs if necessary.
 
         Raises:
-            LimitError: evicting every evictable blob would not free enough.
+            LimitError: there would not be enough space even after evicting every blob that can be evicted.
         """
         missing = self._shortfall_bytes(needed)
         if missing <= 0:

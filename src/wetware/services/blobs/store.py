@@ -138,7 +138,10 @@ class BlobStore:
 
     # --- reading ---
     def manifest(self, cid: BlobCid) -> Manifest | None:
-        """Return the manifest of a complete blob, or None if it is absent. This counts as a use."""
+        """Return the manifest of a complete blob, or None if it is absent.
+
+        Updates the blob's last-use time.
+        """
         path = self.root / "manifests" / cid.hex
         try:
             os.utime(path)
@@ -253,7 +256,7 @@ class BlobStore:
         return found
 
     def stored(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> BlobInfo | None:
-        """Describe a blob, or return None if it is absent. This does not count as a use."""
+        """Describe a blob, or return None if it is absent. The blob's last-use time is not updated."""
         path = self.root / "manifests" / cid.hex
         manifest = self._manifest_cache.get(cid) or self.read_manifest(cid, path)
         if manifest is None:
@@ -269,7 +272,7 @@ class BlobStore:
 
     # --- ownership ---
     def pin_name(self, cid: BlobCid, viewer: Viewer = NODE_VIEWER) -> str | None:
-        """Return the name under which a blob is pinned, as the viewer sees it; None if it is not pinned."""
+        """Return a pinned blob's name as the viewing account sees it, or None if the blob is not pinned."""
         holds = [hold for hold in self.holds.of(cid.hex) if hold.kind != "cached"]
         seen = [hold for hold in holds if hold.owner == viewer.account]
         seen += [hold for hold in holds if not viewer.account or (viewer.shared and not hold.private)]
@@ -294,7 +297,7 @@ class BlobStore:
         return max(access.holders, default="") if access is not None and access.session else None
 
     def pin(self, cid: BlobCid, name: str = "") -> None:
-        """Pin a blob for the node itself. Raises `NoBlobError` if it is not here."""
+        """Pin a blob for the node itself. Raises `NoBlobError` if the store does not have the blob."""
         self.hold(cid, Hold("", "pin", name=name))
 
     def hold(self, cid: BlobCid, hold: Hold, limit: int | None = None) -> None:

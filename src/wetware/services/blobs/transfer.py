@@ -99,8 +99,8 @@ class Transfer:
         on_progress: a progress callback, called with (bytes received, total bytes).
 
     Attributes:
-        news: set this to wake the transfer, when a holder was added or some time has passed.
-        sought: whether the search for holders has finished.
+        news: an event that wakes the transfer. Set it when a peer has been added or some time has passed.
+        sought: whether the search for peers that have the blob has finished.
     """
 
     def __init__(

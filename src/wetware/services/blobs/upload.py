@@ -35,7 +35,7 @@ class Upload:
 
     Args:
         store: the store that receives the blob.
-        viewer: the account that uploads, and gets a hold on the blob.
+        viewer: the account that uploads the blob. It is recorded as a user of the blob (see `Hold`).
         limit: the maximum bytes that the account may store; None for no limit.
     """
 
@@ -86,7 +86,10 @@ class Upload:
                 del self._partial_piece[:PIECE_BYTES]
 
     def finish(self) -> BlobCid:
-        """Move the blob into the store and return its CID. Raises like `Manifest` and `IncomingBlob`."""
+        """Move the blob into the store and return its CID.
+
+        Raises the same errors as `Manifest` and `IncomingBlob`.
+        """
         with self._lock:
             self._check()
             directory = bool(self._path)

@@ -275,14 +275,14 @@ class CapStoreServer(VersionedStore_Server):
         )
 
     def _check_read(self) -> None:
-        """Check the right to read."""
+        """Raise an error unless this handle may read entries."""
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
         if not self._read:
             raise FailedError("this handle does not permit reading the capability store")
 
     def _check_write(self, name: str) -> None:
-        """Check the right to write a name."""
+        """Raise an error unless this handle may write the entry with this name."""
         if self._holder.revoked:
             raise FailedError(self._holder.revoked)
         shared = is_shared(name)

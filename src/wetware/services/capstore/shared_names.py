@@ -27,7 +27,7 @@ class RemoteLocation(NamedTuple):
     """The location of a capability that another node holds.
 
     Attributes:
-        home: that node's peer id and server number.
+        home: that node's peer id and boot id.
         number: the capability's number on that node.
     """
 

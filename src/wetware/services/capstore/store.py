@@ -94,7 +94,7 @@ class Store:
     async def delete(self, name: str, version: int = 0) -> bool:
         """Delete an entry if it has this version, and return whether it was deleted.
 
-        Version 0 matches any.
+        A `version` of 0 matches any version.
         """
         return (await self.capability.delete(id=name, version=version)).deleted
 

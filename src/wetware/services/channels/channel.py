@@ -200,9 +200,9 @@ class Channel(Generic[T]):
 
 
 async def _reject(call: Any) -> None:
-    """Return the value that a cancelled receive call has taken to its channel.
+    """Put a value back into its channel, because the receive call that took the value was cancelled.
 
-    If the call's response has not arrived yet, it is released on arrival, which also returns the value.
+    If the call's response has not arrived yet, it is released on arrival, which also puts the value back.
     """
     if call.done:
         with contextlib.suppress(WetwareError):
@@ -233,7 +233,7 @@ async def select(*cases: Channel[Any] | tuple[Channel[Any], Any], wait: bool = T
     Raises:
         LocalError: the channels are on different nodes, and a case sends or `wait` is false.
         RemoteError: the chosen case sends to a closed channel.
-        BrokenError: a channel has no holder left at its other end, or a node is lost.
+        BrokenError: no handle to the other end of a channel is left, or a node is lost.
     """
     if not cases:
         raise LocalError("select() needs at least one case")

@@ -131,8 +131,8 @@ def new_channel(capacity: int = 0, quota: Quota | None = None) -> ChanHandle:
 
     Args:
         capacity: the buffer size in values.
-        quota: counts the channel and its waiting values and calls. By default it gets its own, as large as an
-            account's.
+        quota: counts the channel and its waiting values and calls. By default the channel gets its own quota,
+            with the same limits as an account's quota.
 
     Raises:
         LimitError: there are too many channels, or the capacity is out of range.
@@ -182,7 +182,10 @@ def resolve_outcomes(outcomes: Sequence[Outcome]) -> None:
 
 
 def _own_outcome(operation: Operation, outcomes: Sequence[Outcome]) -> Outcome | None:
-    """Return the outcome of `operation` if it completed immediately, and wake the other completed ones."""
+    """Return the outcome of `operation` if it completed immediately.
+
+    Also resolve the futures of all other operations that have completed.
+    """
     own = None
     for outcome in outcomes:
         if outcome.operation is operation:
@@ -199,11 +202,12 @@ async def run(*cases: Case[Any], poll: bool) -> Outcome | None: ...
 async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
     """Wait until one of the cases can proceed, and perform it. Values are received provisionally.
 
-    If several can proceed, the first one does. With `poll`, return None if none can proceed immediately.
+    If several cases can proceed, the first one is performed. With `poll`, return None if none can proceed
+    immediately.
 
     Raises:
         FailedError: the case sends to a closed channel.
-        DisconnectedError: the other end has no holder left.
+        DisconnectedError: no handle to the other end of the channel is left.
     """
     operation = Operation(cases, approves=True)
     outcome = _own_outcome(operation, start(operation))
@@ -423,7 +427,7 @@ class _SendCloserHandle(_Handle, _SendCloseMixin, SendCloser_Server):
 
 
 class ChanHandle(_Handle, _SendCloseMixin, _ReceiveMixin, Chan_Server):
-    """A handle with all rights."""
+    """A channel handle that can send, receive and close."""
 
     rights = frozenset({"send", "close", "receive"})
     METHODS: ClassVar = {**Chan_Server.METHODS, **Receivable_Server.METHODS, **Selectable_Server.METHODS}

@@ -32,7 +32,7 @@ class Connection(asyncio.Protocol):
     Attributes:
         is_open: whether a request can be sent.
         used: the number of requests that were sent.
-        idle_since: the loop's time at which the connection was last used; for the pool.
+        idle_since: the event loop time at which the connection was last used. Used by the pool.
         response: the response to the last request, as received so far.
     """
 

@@ -83,7 +83,7 @@ def _interleave(addresses: list[Address]) -> list[Address]:
 
 
 class Dialer:
-    """Opens connections along routes.
+    """Opens the outbound TCP connections that `Route` objects describe.
 
     Args:
         resolve: the function that resolves names.

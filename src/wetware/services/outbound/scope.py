@@ -31,8 +31,8 @@ class Scope:
     """The hosts and ports that may be reached.
 
     Args:
-        allowed: the permitted hosts and ports; None for all that `above` permits.
-        above: the scope that this one narrows.
+        allowed: the permitted hosts and ports; None to permit everything that the parent scope permits.
+        above: the parent scope, which this scope restricts further.
     """
 
     __slots__ = ("_allowed", "_close_callbacks", "_parent", "_revoked")
@@ -47,7 +47,7 @@ class Scope:
         """Return a child scope that permits a subset of this one.
 
         Args:
-            hosts: entries in the syntax of a grant, without addresses; an empty list narrows nothing.
+            hosts: entries in the syntax of a grant, without addresses; an empty list adds no restriction.
             ports: the ports that an entry without a port permits.
 
         Raises:

@@ -102,7 +102,7 @@ class PubSub:
 
     @contextlib.contextmanager
     def subscription(self, name: str, capacity: int, holder: _AccountState) -> Iterator[Subscription]:
-        """Subscribe to a topic for the duration of the block. Raises `LimitError`."""
+        """Subscribe to a topic for the duration of the block. Raises `LimitError` if a limit is reached."""
         holder.check()
         hold = self.topics.join(name, holder.quota, "subscriptions")
         some = asyncio.Event()
@@ -158,7 +158,7 @@ class Subscription:
         self._holder = holder
 
     async def wait_for_message(self) -> None:
-        """Wait until the mailbox is not empty. Raises `FailedError` if the account was revoked."""
+        """Wait until the subscriber's queue is not empty. Raises `FailedError` if the account was revoked."""
         if self.mailbox.is_empty and not self._holder.revoked:
             self._not_empty.clear()
             await self._not_empty.wait()

@@ -39,7 +39,7 @@ class ReceivedMessage:
 
 
 class MailboxReader:
-    """The reader of a subscription whose mailbox is in this process."""
+    """Reads a subscription whose message queue is in this process."""
 
     __slots__ = ("_gap", "_subscription")
 
@@ -129,7 +129,7 @@ class RemoteReader(Topic_Reader_Server):
         await self._some.wait()
 
     def ended(self, call: asyncio.Future[Any]) -> None:
-        """Make further reads raise the error with which the `follow` call ended."""
+        """Record the error that ended the `follow` RPC call, so that later reads raise that error."""
         error = None if call.cancelled() else call.exception()
         self._error = error or ClosedError("this subscription has ended")
         self._some.set()

@@ -36,7 +36,7 @@ MAX_CHUNK_BYTES: Final = 1 << 20
 
 
 class TcpConnection(Connection_Server):
-    """A connection as a capability."""
+    """Exposes a TCP connection as a capability."""
 
     __slots__ = ("_closed", "_ended", "_open_connections", "_read_lock", "_reader", "_scope", "_writer")
 

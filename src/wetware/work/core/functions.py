@@ -136,18 +136,18 @@ class Function(Task):
         turn: the number of states saved so far.
         asks: the answers that the function is waiting for, by wait number. Each entry has the addressee, the
             question, and the time at which it was asked.
-        lines: the source lines at which it waits.
-        stays: what prevents its suspension; empty if nothing does.
+        lines: the source lines at which the function is waiting.
+        stays: the reasons why the function cannot be suspended; empty if it can be.
         started: its start time, in seconds since the epoch.
         named: see `needs_newer_node`.
         runtime: `RUNTIME_VERSION` if older nodes (data format 4) cannot run it, else 0. The following fields
             are set only together with this one.
         unique: True if its idempotency keys and addresses include `start_id`.
         waits: the highest wait number that the saved state has reached.
-        approvals: the numbers of the waits that need a yes or no.
+        approvals: the sequence numbers of the waits that need a yes-or-no answer.
         warnings: why some of its questions may never be answered.
-        closed: a hash of each question that was removed from `asks`, by wait number. It is kept until a saved
-            state has reached that wait.
+        closed: a hash of each question that was removed from `asks`, by wait number. The hash is kept until a
+            saved state has reached that wait.
     """
 
     turn: int = 0
@@ -188,7 +188,7 @@ class Function(Task):
 
     @property
     def start_id(self) -> str:
-        """An id that distinguishes this instance from earlier and later ones with the same name."""
+        """An id that distinguishes this function instance from other instances with the same name."""
         return blake2b(repr(self.started).encode(), digest_size=6).hexdigest()
 
     @property
@@ -296,7 +296,7 @@ class Function(Task):
 
 @dataclass(frozen=True, slots=True)
 class FunctionDefinition(Record):
-    """The source and the arguments of a function.
+    """The source code and the arguments of a durable function.
 
     Attributes:
         source: the source that defines the function.
@@ -314,10 +314,10 @@ class FunctionDefinition(Record):
 
 @dataclass(frozen=True, slots=True)
 class State(Record):
-    """The saved state of a function.
+    """The saved state of a durable function.
 
     Attributes:
-        cid: the blob of its saved session.
+        cid: the CID of the blob that holds the function's saved interpreter session.
         stdout, stderr: the tail of its output.
         cpu: the CPU time that it has used, in seconds.
         memory: its peak memory, in bytes.
@@ -332,7 +332,7 @@ class State(Record):
 
 @dataclass(frozen=True, slots=True)
 class FunctionOutcome(Record):
-    """The result of a function.
+    """The result of a durable function.
 
     Attributes:
         result: the result, encoded by `results.py`.
@@ -354,7 +354,7 @@ class Wait:
         what: the question.
         since: when it was asked, in seconds since the epoch.
         address: the address to which the answer must be sent.
-        approval: True if it needs a yes or no.
+        approval: True if the answer must be yes or no.
     """
 
     place: RecordKey
@@ -382,7 +382,7 @@ def _digest(person: object, question: object) -> str:
 
 
 def functions_prefix(account: str) -> str:
-    """Return the key prefix of an account's functions."""
+    """Return the key prefix under which an account's durable functions are stored."""
     return f"{WORK_PREFIX}{account}/{FUNCTIONS_QUEUE}/"
 
 

@@ -105,7 +105,7 @@ class WorkQuota:
             )
 
     def exceeded(self, account: str) -> Limit | None:
-        """Return the exit reason with which to fail an account's jobs if their results fill its quota.
+        """Return the exit reason for failing an account's jobs because stored results have filled its quota.
 
         Return None if the account still has space.
         """

@@ -128,7 +128,7 @@ def _types(kind: type) -> dict[str, tuple[type, ...]]:
 
 
 def needs_newer_node(spec: Mapping[str, Any], *more: str) -> bool:
-    """Return whether `spec` uses an argument that old nodes do not support, or one named in `more`.
+    """Return whether `spec` uses an argument that older nodes do not support or that is listed in `more`.
 
     If so, the record sets its field `named`, which makes nodes of commit `3536b533` skip the record.
     """
@@ -160,7 +160,7 @@ class Job(Task):
     """A job that has no result yet.
 
     Attributes:
-        item: the program's input.
+        item: the job's input value, which is passed to the program.
         large: the CID of the blob with the item, if the item is large.
         files: the CID of the blob with the job's own files, if it has any. Older nodes skip such a job.
     """
@@ -174,7 +174,8 @@ class Job(Task):
 class AttemptHistory(Record):
     """A job's attempt history and other details.
 
-    They have their own record, because older nodes reject unknown fields in the job's record.
+    These details are stored in a separate record, because older nodes reject unknown fields in the job's
+    record.
 
     Attributes:
         attempts: for each of the latest attempts, its number, node, start, end (0 if unknown) and error.
@@ -241,8 +242,8 @@ class RecordKey(NamedTuple):
 
     Attributes:
         queue: the key prefix of its queue or service, `work/ACCOUNT/NAME/`.
-        kind: the kind of record, such as `QUEUE_CONFIG_KEY`. It ends with a slash if a queue has many of
-            them, as `JOB_PREFIX` does.
+        kind: the kind of record, such as `QUEUE_CONFIG_KEY`. The kind ends with a slash if a queue can have
+            many such records, as with `JOB_PREFIX`.
         key: identifies the record among those of its kind; empty if there is only one.
     """
 

@@ -66,7 +66,7 @@ class Service(Record):
     Attributes:
         copies: the number of replicas.
         version: the version that all replicas should run.
-        before: the version to roll back to if this one does not become ready; 0 for none.
+        before: the version to roll back to if `version` does not become ready; 0 for none.
         latest: the highest version number so far.
         trouble: why the last update was rolled back; empty if it was not.
     """
@@ -80,7 +80,7 @@ class Service(Record):
 
 @dataclass(frozen=True, slots=True)
 class Version(Record):
-    """A version of a service.
+    """The program and the settings of one version of a service.
 
     Attributes:
         source: the program's bytes; empty if they are in a blob.
@@ -89,7 +89,7 @@ class Version(Record):
         where: the placement conditions (see `placement.Condition`).
         spec: the arguments of each start, as `RemoteNode.spawn` takes them.
         named: see `needs_newer_node`.
-        max_surge: 1 if a new replica is ready before the old one stops, else 0.
+        max_surge: 1 if a new replica must be ready before the old replica is stopped, else 0.
         grants: True if `spec` has durable capabilities. Nodes of format 4 skip versions that set this field
             or `max_surge`.
     """

@@ -62,8 +62,9 @@ class QueueLimits(NamedTuple):
         tries: the maximum number of attempts for each task.
         at_once: the maximum number of concurrent tasks in the cluster; 0 for no limit.
         rate: the maximum number of starts per second; 0 for no limit.
-        spread_delay: a delay in seconds that balances the queue's tasks across nodes. Before a claim, a node
-            waits this long for each task that it would then run more than the other nodes.
+        spread_delay: a delay in seconds that balances the queue's tasks across nodes. If claiming a task
+            would leave a node running N more tasks than the other nodes, the node first waits N times this
+            delay.
     """
 
     tries: float = math.inf
@@ -91,7 +92,7 @@ class ClaimCandidate(NamedTuple):
         place: the key of the task's record.
         version: the expected version of its record.
         holder: the lease of the task's previous node, which must have expired; 0 if there is none.
-        last: True if it has no attempts left, and has to be failed.
+        last: True if the task has no attempts left, and must be marked as failed.
         turn: the update of its queue's `QueueClaim` record; None if the queue has no limit.
     """
 
@@ -120,7 +121,7 @@ class Schedule:
     """Chooses the tasks that this node should claim, among the cluster's tasks of one kind.
 
     Attributes:
-        me: this node's lease; 0 for none.
+        me: the id of this node's lease; 0 if it has none.
     """
 
     def __init__(self) -> None:
@@ -146,7 +147,7 @@ class Schedule:
 
     # --- changes in the store
     def on_lease_granted(self, number: int) -> None:
-        """Note that a node holds the lease with this number."""
+        """Record that a node holds the lease with this number."""
         self._holders.add(number)
 
     def on_lease_expired(self, number: int) -> None:
@@ -156,7 +157,7 @@ class Schedule:
             self._make_ready(place)
 
     def set_queue_limits(self, queue: str, bounds: QueueLimits | None) -> None:
-        """Set the limits of a queue. With None, its tasks are no longer chosen."""
+        """Set the limits of a queue. If the limits are None, the queue's tasks are no longer scheduled."""
         if bounds is None:
             self._bounds.pop(queue, None)
         else:
@@ -166,11 +167,11 @@ class Schedule:
             self._accounts[account] = None
 
     def has_queue_limits(self, queue: str) -> bool:
-        """Return whether the queue's limits are known. Its tasks cannot start until they are."""
+        """Return whether the queue's limits are known. A queue's tasks cannot start without known limits."""
         return queue in self._bounds
 
     def on_queue_claim(self, queue: str, until: float, version: int) -> None:
-        """Note a change of a queue's `QueueClaim` record. Version 0 means that it was deleted."""
+        """Handle a change to a queue's `QueueClaim` record. Version 0 means that the record was deleted."""
         self._turn_records[queue] = _QueueClaimState(version, until)
         self._pending_turn_writes.discard(queue)
 
@@ -263,7 +264,7 @@ class Schedule:
         Args:
             now: the time, in seconds since the epoch.
             room: the number of free slots on this node.
-            pick: returns a random integer from 0 to below its argument.
+            pick: given `n`, returns a random integer in `range(n)`.
             spare: returns the number of tasks that an account may start even if no slot is free.
         """
         self._wake(now)
@@ -338,7 +339,7 @@ class Schedule:
         return True
 
     def _load_imbalance(self, queue: str) -> int:
-        """Return how many more tasks this node would run than the least loaded node after one more claim.
+        """Return by how many tasks this node would exceed the least loaded node if it claimed one more task.
 
         Returns 0 if this node runs no task of the queue yet.
         """

@@ -59,7 +59,7 @@ class Timetable(Task):
         zone: the time zone of the cron expression, such as `Europe/Berlin`.
         item: the item of each job.
         skip_if_running: whether a run is skipped while the previous job has not finished.
-        last: the time in the key of the previous job, if `skip_if_running` is set.
+        last: the run time of the previous job, as written in that job's key, if `skip_if_running` is set.
     """
 
     every: float = 0.0
@@ -70,14 +70,14 @@ class Timetable(Task):
     last: str = ""
 
     def next_run_after(self, now: float) -> float:
-        """Return the first run time after `now`, in seconds since the epoch."""
+        """Return the first scheduled time after `now`, in seconds since the epoch."""
         if self.every:
             return self.due + (math.floor((now - self.due) / self.every) + 1) * self.every
         # In the hour that is repeated in autumn, the next wall-clock time may have passed already.
         return next(time for time in self._cron_times(now) if time > now)
 
     def _latest_run_time(self, now: float) -> float:
-        """Return the latest run time from `due` up to `now`."""
+        """Return the latest scheduled time that lies between `due` and `now`."""
         if self.every:
             return self.due + math.floor((now - self.due) / self.every) * self.every
         earlier = self._cron_times(now + 1, reverse=True)
@@ -85,7 +85,7 @@ class Timetable(Task):
         return max(next(time for time in earlier if time <= now), self.due)
 
     def _cron_times(self, now: float, *, reverse: bool = False) -> Iterator[float]:
-        """Yield the run times of the cron expression, starting near `now`."""
+        """Yield the times that match the cron expression, starting near `now`."""
         from cronsim import CronSim
 
         try:
@@ -110,7 +110,10 @@ class Timetable(Task):
         return replace(self, due=before.due, begun=before.begun, last=before.last * self.skip_if_running)
 
     def fire(self, now: float) -> tuple[str, Job, Timetable]:
-        """Fire a due schedule. Return the run time as text, the new job, and the updated schedule."""
+        """Trigger a schedule that is due.
+
+        Return the scheduled time as text, the new job, and the updated schedule.
+        """
         at = dt.datetime.fromtimestamp(self._latest_run_time(now), dt.UTC)
         label = at.isoformat(timespec="seconds").replace("+00:00", "Z")
         job = Job(item=self.item, priority=self.priority)

@@ -58,7 +58,7 @@ class WaitingReason(Record):
         task: the kind and key of the task, such as `function/april`; the kind alone for a whole queue.
         node: the node's peer id.
         reason: the error message.
-        since: when the node first met the obstacle, in seconds since the epoch.
+        since: when the node first encountered the problem, in seconds since the epoch.
     """
 
     task: str = ""
@@ -74,7 +74,7 @@ class WaitingReason(Record):
         return f"node {self.node}: {self.reason}" if self.node else self.reason
 
     def describe_with_time(self) -> str:
-        """Return the node and the reason, followed by the time since which the work has been waiting."""
+        """Return the node and the reason as text, followed by the time at which the work began waiting."""
         try:
             since = dt.datetime.fromtimestamp(self.since, dt.UTC)
         except (OverflowError, OSError, ValueError):  # an account can write anything into its records

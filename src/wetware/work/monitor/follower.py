@@ -40,7 +40,7 @@ class IndexFollower:
         self._task: asyncio.Task[None] | None = None
 
     async def index(self) -> WorkIndex:
-        """Return the index. While the store is unavailable, it has the last known state.
+        """Return the `WorkIndex`. While the store is unavailable, the index shows the last known state.
 
         Raises:
             BrokenError: the records have not been loaded yet.
@@ -57,7 +57,7 @@ class IndexFollower:
         return self._index
 
     async def close(self) -> None:
-        """Stop following."""
+        """Stop watching the key-value store."""
         if self._task is not None:
             self._task.cancel()
             await asyncio.wait([self._task])

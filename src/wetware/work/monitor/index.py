@@ -81,14 +81,16 @@ def schedule_of(key: str) -> str:
 
 
 class Entry(NamedTuple):
-    """A job or a durable function.
+    """The monitoring summary of one job or durable function.
 
     Attributes:
         state: one of `JOB_STATES` or `FUNCTION_STATES`.
         version: the version of its record.
-        attempts: how often it has started.
-        time: if it is waiting, since or until when; for a finished function, its end; otherwise 0.
-        detail: its error, or what it waits for.
+        attempts: the number of times that it has been started.
+        time: a Unix timestamp whose meaning depends on the state. For a waiting entry, it is the time when
+            the wait began, or the due time if that is later. For a suspended function, it is the time of the
+            next timer. For a finished function, it is the end time. Otherwise it is 0.
+        detail: the error message, or a description of what the entry is waiting for.
         holder: the lease of the node that runs it, or 0.
     """
 
@@ -171,7 +173,10 @@ class Group:
         return bool(self.jobs.entries or self.schedules) or self.has_program
 
     def last_attempt(self, key: str) -> tuple[str, float, str]:
-        """Return the node, the end (or else the start) and the error of a job's last attempt, if known."""
+        """Return the node, time and error of a job's last attempt, if known.
+
+        The time is the attempt's end time, or its start time if no end was recorded.
+        """
         with contextlib.suppress(*_READ_ERRORS):
             _, node, started, ended, error = AttemptHistory.read(self.attempts[key]).attempts[-1]
             return str(node)[:MAX_DETAIL_LENGTH], _finite(ended or started), str(error)[:MAX_DETAIL_LENGTH]
@@ -186,7 +191,10 @@ class Group:
 
 
 class Counters:
-    """Counts the events since this node started watching the records. An index reload keeps the counts."""
+    """Counts the events since this node started watching the work records.
+
+    Reloading the records does not reset the counts.
+    """
 
     def __init__(self) -> None:
         self.jobs = Counter(dict.fromkeys(OUTCOMES, 0))
@@ -197,7 +205,7 @@ class Counters:
 
 
 class WorkIndex:
-    """The work of all accounts.
+    """An in-memory index of the jobs, services and durable functions of all accounts.
 
     Attributes:
         accounts: the groups of each account, by name.
@@ -211,7 +219,7 @@ class WorkIndex:
         self.counters: Counters | None = None
 
     def groups(self, account: str | None) -> list[Group]:
-        """Return the groups of one account, or of all accounts if `account` is None."""
+        """Return the `Group` objects of one account, or of all accounts if `account` is None."""
         accounts = self.accounts.values() if account is None else [self.accounts.get(account, {})]
         return [group for groups in accounts for group in groups.values()]
 

@@ -38,7 +38,8 @@ class Problem(NamedTuple):
         kind: one of `KINDS`.
         title: what is wrong.
         detail: the cause.
-        target: the object that shows the cause: its type, its account, and its name or names.
+        target: the object to inspect in order to find the cause, given as its type, its account, and its name
+            or names.
         since: when the problem started, in seconds since the epoch; 0 if that is unknown.
         request: for an approval, the id of the oldest request.
     """
@@ -74,7 +75,7 @@ def _refusal_reason(group: Group, kind: str, key: str) -> str:
 
 
 def waiting_reason(group: Group, kind: str, key: str) -> str:
-    """Return why a waiting job or function does not start, or "" if no obstacle is known."""
+    """Return why a waiting job or function does not start, or "" if no reason is known."""
     if kind == JOB_PREFIX and not group.has_program:
         return "the queue has no program: set one with `ww job use`"
     return _refusal_reason(group, kind, key)

@@ -33,10 +33,11 @@ class Query(NamedTuple):
 
     Attributes:
         kind: "queues", "jobs", "services", "functions", "schedules", "runs" or "problems".
-        account: only this account's work; None for that of all accounts.
-        name: the queue, for jobs and runs.
+        account: list only this account's work; None lists the work of all accounts.
+        name: the name of the queue, when listing jobs or runs.
         state: only jobs or functions in this state, or problems of this kind.
-        search: only rows whose name contains this text; for runs, the schedule.
+        search: list only rows whose name contains this text. When listing runs, this selects the schedule
+            instead.
         offset: the number of rows to skip.
     """
 
@@ -121,7 +122,10 @@ def overview(index: WorkIndex, account: str | None, now: float) -> Row:
 
 
 def listing(index: WorkIndex, query: Query, now: float) -> Row:
-    """Return the `rows` of one page, and the `total` that match. Raises `LocalError` for an unknown kind."""
+    """Return one page of `rows`, and the `total` number of matching rows.
+
+    Raises `LocalError` for an unknown kind.
+    """
     search = query.search.casefold()
 
     def page(matches: Sequence[Any], row: Callable[[Any], Row]) -> Row:

@@ -42,11 +42,11 @@ class AccountNode:
 
     @property
     def sessions(self) -> AccountNode:
-        """The saved sessions, which this object provides itself."""
+        """The interface for saved sessions. This object implements that interface itself."""
         return self
 
     async def program(self, saved: SavedSession, _limits: Limits) -> Any:
-        """Return the program with which `spawn` resumes a saved session; see `Sessions`."""
+        """Return the program to pass to `spawn` in order to resume a saved session; see `Sessions`."""
         return SimpleNamespace(state=SessionStates(self._store).state_of(saved))
 
     async def spawn(self, program: Any, **spec: Any) -> Any:

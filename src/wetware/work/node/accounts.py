@@ -73,7 +73,7 @@ class WorkAccounts:
         return self._policy.revision
 
     async def reload_limits(self) -> None:
-        """Apply the limits of a reloaded policy to the records that exist."""
+        """Apply the storage limits of a reloaded policy to the existing work records."""
         for account in self.quota.reload_limits():
             with contextlib.suppress(WetwareError):  # the worker counts again when the store is back
                 async for item in Store(self._service.internal_handle("")).items(f"{WORK_PREFIX}{account}/"):
@@ -98,7 +98,7 @@ class WorkAccounts:
     async def secret(self, account: str, name: str) -> str:
         """Return the value of an account's secret.
 
-        Raises `RemoteError` if it is missing or not granted here.
+        Raises `RemoteError` if the secret does not exist or is not granted on this node.
         """
         peer = PeerId.parse(account)
         if SECRETS not in self._policy.decide(peer):

@@ -54,7 +54,9 @@ def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
 
 
 class Admission:
-    """Decides whose work, and with which arguments, this node accepts. Refusals raise `RefusedError`.
+    """Decides whether this node accepts a piece of work, based on its account and its arguments.
+
+    A refusal raises `RefusedError`.
 
     Args:
         accounts: the rights of accounts on this node.
@@ -82,7 +84,7 @@ class Admission:
         return session
 
     def recent_session(self, account: str) -> AccountSession:
-        """Return a session of an account that may be shared with other jobs."""
+        """Return a session for an account. The same session may be reused for other jobs."""
         if account not in self._cached_sessions:
             self._cached_sessions[account] = self.session(account)
             asyncio.get_running_loop().call_later(

@@ -62,7 +62,7 @@ def drop_last_attempt(runs: AttemptHistory) -> AttemptHistory:
 
 
 def last_node(runs: AttemptHistory) -> str:
-    """Return the node of the last attempt; empty if that is unknown, or the attempt has ended."""
+    """Return the node that is running the last attempt; empty if it is unknown or the attempt has ended."""
     return str(runs.attempts[-1][1]) if runs.attempts and not runs.attempts[-1][3] else ""
 
 

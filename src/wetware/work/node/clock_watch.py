@@ -23,7 +23,10 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 def _offset() -> float:
-    """Return the machine's boot time by its wall clock. Suspending the machine does not change it."""
+    """Return the machine's boot time according to the wall clock.
+
+    Suspending the machine does not change this value.
+    """
     return time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
 
 

@@ -14,13 +14,13 @@ BUSY_SHARE: Final = 0.75
 
 
 class CpuLoad:
-    """The CPU use of this process, whose threads run the guests, between two samples."""
+    """Measures the CPU usage of this operating-system process, including its guests, between two samples."""
 
     def __init__(self) -> None:
         self._at, self._used, self._idle = time.monotonic(), time.process_time(), False
 
     def is_idle(self) -> bool:
-        """Return whether CPU time was left over in the latest sample."""
+        """Return whether the latest sample showed spare CPU capacity."""
         now = time.monotonic()
         if now - self._at >= SAMPLE_SECONDS:
             used = time.process_time()

@@ -145,7 +145,7 @@ class FunctionRunner(TaskRunner[Function]):
                 self._schedule(function)
 
     def answers(self, place: RecordKey, task: Function) -> tuple[set[str], set[str]]:
-        """Return the numbers of a function's answered waits, as two sets: normal and early answers.
+        """Return the sequence numbers of a function's stored answers, as two sets: normal and early answers.
 
         An early answer is one that arrived before the function started to wait for it.
         """
@@ -166,7 +166,7 @@ class FunctionRunner(TaskRunner[Function]):
         return any(task.is_answered(number, answers, early) for number in task.asks)
 
     def _state_changed(self, place: RecordKey, cid: str) -> None:
-        """Release this node's replica of the previous saved state."""
+        """Record a function's new saved state, and release this node's copy of the previous state."""
         previous = self._states.pop(place, "")
         if cid:
             self._states[place] = cid

@@ -91,7 +91,7 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 
 class Session(Interpreter):
-    """The interpreter session of a function."""
+    """The Python interpreter session in which a durable function runs."""
 
     async def _begin(self) -> None:
         await super()._begin()
@@ -121,8 +121,8 @@ class FunctionTurn:
 
     Args:
         runner: the node's runner of functions.
-        place: the function.
-        task: its record, as this node wrote it.
+        place: the key of the function's record.
+        task: the function's record, as this node wrote it.
         version: the version of that record.
     """
 
@@ -197,7 +197,7 @@ class FunctionTurn:
     async def _probe_start(self) -> None:
         """Check that a postponed function could start on this node, without resuming it.
 
-        Resuming the function could run its code although this node has not claimed it.
+        Resuming could run the function's code even though this node has not claimed the function.
         """
         node, spec = await self._prepare()
         if self._state.cid:
@@ -387,7 +387,7 @@ class FunctionTurn:
         raise AssertionError("unreachable")
 
     async def _save(self, python: Session, report: Report) -> None:
-        """Save the session, and store what the function waits for."""
+        """Save the interpreter session, and record which timers and answers the function is waiting for."""
         cid = str(
             await python.save_provisionally(self._runner.sessions, self._place.account, self._state.cid)
         )
@@ -448,7 +448,7 @@ class FunctionTurn:
         return True
 
     async def _handle_start_error(self, error: Exception) -> None:
-        """Release the function for other nodes to run, and store why this node cannot start it."""
+        """Release the function so that other nodes can run it, and record why this node cannot start it."""
         if self._is_cancelled():
             await self.end(Killed())
             return

@@ -76,7 +76,7 @@ MAX_RETRY_SECONDS: Final = 300.0
 
 @dataclass(frozen=True, slots=True)
 class _DamagedJob(Job):
-    """A placeholder for a corrupt record. It has no attempts left, so it fails."""
+    """A placeholder for a job whose record is corrupt. The job has no attempts left, so it fails."""
 
     begun: int = sys.maxsize
     problem: str = ""
@@ -268,7 +268,7 @@ class JobRunner(TaskRunner[Job]):
         *,
         free: int = 0,
     ) -> None:
-        """Fail a job without output or value."""
+        """Mark a job as failed, with a result that has no output and no value."""
         packed = PackedResult(
             pack(reason, _item_of(task), begun=task.begun), [task.large] if task.large else []
         )
@@ -284,7 +284,7 @@ class JobRunner(TaskRunner[Job]):
         *,
         free: int = 0,
     ) -> None:
-        """Replace a job with its result, if its record still has this version."""
+        """Replace a job's record with the job's result, provided that the record still has this version."""
         done, old = str(place._replace(kind=DONE_PREFIX)), str(place._replace(kind=EXPIRY_PREFIX))
         expect = {str(place): version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
         put = {str(place._replace(kind=ATTEMPT_HISTORY_PREFIX)): runs.content(), done: result.content}

@@ -15,7 +15,7 @@ __all__ = ["last_output"]
 
 class _ProcessWithLog(Protocol):
     def log(self, *, stderr: bool, offset: int) -> Awaitable[tuple[int, bytes, bool]]:
-        """Return the captured output from an offset on."""
+        """Return a process's captured output, starting at an offset."""
 
 
 async def last_output(process: _ProcessWithLog, max_bytes: int) -> str:

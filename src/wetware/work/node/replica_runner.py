@@ -133,11 +133,11 @@ class ReplicaRunner(TaskRunner[Replica]):
         await asyncio.gather(super().stop(), *rollouts, return_exceptions=True)
 
     def _unmet_conditions(self, version: Version) -> list[str]:
-        """Return the conditions of a version that this node does not meet."""
+        """Return the placement conditions of a service version that this node does not meet."""
         return [each for each in version.where if not Condition.parse(str(each)).holds(self._me())]
 
     async def _refusal_reason(self, queue: str, version: Version) -> str:
-        """Return why this node cannot run a version, or "" if the node has all required resources."""
+        """Return why this node cannot run a service version, or "" if the node has all required resources."""
         try:
             if self._unmet_conditions(version):
                 return f"it needs a node where {' and '.join(version.where)}"

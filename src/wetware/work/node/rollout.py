@@ -49,9 +49,9 @@ class KnownService:
 
     Attributes:
         service: the desired state; None if there is no such service.
-        revision: the store's version of that record.
+        revision: the version of the `service` record in the key-value store.
         versions: its versions, by number.
-        copies: its replicas with the store's versions of their records, by slot.
+        copies: the service's replica records by slot number, each with its version in the key-value store.
         placement: the replacement that a node has accepted, if any.
     """
 
@@ -91,8 +91,8 @@ class Rollout:
         """Take part in the rolling update until it has finished or was rolled back.
 
         Args:
-            current: returns the records, or None while they are being loaded, and the event of their next
-                change.
+            current: returns the service's records (None while they are being loaded) and an event that is set
+                when the records next change.
         """
         while True:
             known, changed = current()

@@ -39,7 +39,7 @@ async def run_worker(
         service: the node's key-value store.
         accounts: the rights of accounts on the node.
         me: returns the node's latest heartbeat.
-        admission: decides whose work may start on the node.
+        admission: decides which accounts' work may start on the node.
         sessions: the node's saved sessions.
     """
     session_of = admission.session

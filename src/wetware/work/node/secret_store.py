@@ -58,12 +58,12 @@ _log: Final = logging.getLogger("wetware.jobs")
 
 @dataclass(frozen=True, slots=True)
 class Envelope(Record):
-    """The record of a secret.
+    """The stored record of an encrypted secret.
 
     Attributes:
         blob: the CID of the encrypted value.
-        key: the blob's key; sealed if `sealer` is not empty.
-        sealer: the id of the cluster key that sealed it.
+        key: the blob's encryption key. This key is itself encrypted if `sealer` is not empty.
+        sealer: the id of the cluster key with which `key` was encrypted.
     """
 
     blob: str = ""

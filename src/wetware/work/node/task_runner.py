@@ -63,7 +63,7 @@ class _Hold:
 
 
 class Claim(NamedTuple):
-    """The store writes and deletes that a node commits to claim a task."""
+    """The puts and deletes that a node commits to the key-value store in order to claim a task."""
 
     put: dict[str, bytes]
     delete: list[str]
@@ -126,7 +126,7 @@ class TaskRunner(ABC, Generic[T]):
 
     @property
     def finishing(self) -> list[asyncio.Task[None]]:
-        """The running tasks that a graceful shutdown waits for."""
+        """The running tasks that must finish before a graceful shutdown completes."""
         return []
 
     # --- held work
@@ -182,7 +182,7 @@ class TaskRunner(ABC, Generic[T]):
             self.wakeup.set()
 
     def started(self, place: RecordKey) -> None:
-        """Note that a task has started, so that neither it nor its queue is reported as waiting."""
+        """Record that a task has started, so that neither it nor its queue is reported as waiting."""
         self.end_hold(place)
         queue = place._replace(key="")
         if queue in self._holds and self._holds[queue].until <= time.time():
@@ -280,7 +280,7 @@ class TaskRunner(ABC, Generic[T]):
 
     # --- running
     async def prepare_claim(self, place: RecordKey, task: T) -> Claim:
-        """Return the store writes that claim a task. Subclasses override this if they must read the store."""
+        """Return the `Claim` to commit for a task. Subclasses override this if they must read the store."""
         return Claim(*self.claim(place, task))
 
     def claim(self, place: RecordKey, task: T) -> tuple[dict[str, bytes], list[str]]:
@@ -288,7 +288,7 @@ class TaskRunner(ABC, Generic[T]):
         return {str(place): self.claimed(task).content()}, []
 
     def claimed(self, task: T) -> T:
-        """Return the record of a task after this node has claimed it."""
+        """Return a copy of a task's record that is marked as claimed by this node, with one more attempt."""
         return replace(task, begun=task.begun + 1, holder=self.worker.mine, fence=0, due=0.0)
 
     def _launch(self, place: RecordKey, task: T, version: int, run: int) -> None:
@@ -317,10 +317,10 @@ class TaskRunner(ABC, Generic[T]):
 
     @abstractmethod
     async def give_up(self, choice: ClaimCandidate, task: T) -> None:
-        """Fail a task that has no attempts left because its last node was lost."""
+        """Mark a task as failed, because the node that ran its last allowed attempt was lost."""
 
     async def stop(self) -> None:
-        """Cancel all running tasks, since other nodes may claim them now."""
+        """Cancel all running tasks, because other nodes may now claim them."""
         running = [*self.running.values(), *(hold.probing for hold in self._holds.values() if hold.probing)]
         for execution in running:
             execution.cancel()

@@ -44,7 +44,7 @@ class _TimerRunner(TaskRunner[T]):
 
 
 class ScheduleRunner(_TimerRunner[Timetable]):
-    """Adds the jobs of schedules."""
+    """Adds a job to a queue whenever one of the queue's schedules is due."""
 
     kind: ClassVar[str] = SCHEDULE_PREFIX
     record: ClassVar[type[Timetable]] = Timetable

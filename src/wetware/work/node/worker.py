@@ -78,7 +78,7 @@ class Worker:
     Attributes:
         name, quota, admission: as above.
         mine: the number of this node's lease; 0 until it has one.
-        cut_off: set while this node cannot reach the store, so that other nodes may have taken over its
+        cut_off: set while this node cannot reach the store. Other nodes may then have taken over this node's
             tasks.
     """
 
@@ -109,7 +109,7 @@ class Worker:
         self._random = random.Random()  # noqa: S311 - not used for security
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """Claim and run tasks until cancelled."""
         logged = ""
         while True:
             try:
@@ -126,7 +126,7 @@ class Worker:
             await asyncio.sleep(RETRY_DELAY_SECONDS)
 
     async def drain(self, seconds: float) -> None:
-        """Claim no more tasks, and wait for at most `seconds` until the running jobs have their results."""
+        """Stop claiming tasks, and wait up to `seconds` for the running jobs to finish and store results."""
         self._draining = True
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
@@ -139,7 +139,7 @@ class Worker:
                         return
 
     def set_waiting_reason(self, target: RecordKey, waiting: WaitingReason | None) -> None:
-        """Store why this node does not start a task or a queue; None deletes the record."""
+        """Record why this node is not starting a task or a queue's tasks. None deletes the record."""
         key = waiting_key(target, self.name)
         if waiting is None:
             self._waiting_records.pop(key, None)
@@ -149,7 +149,10 @@ class Worker:
         self._waiting_records_changed.set()
 
     async def _write_waiting_records(self) -> None:
-        """Store why this node is not starting tasks. The records use its lease, so they expire with it."""
+        """Write the reasons why this node is not starting tasks.
+
+        The records expire with this node's lease.
+        """
         self._unwritten_keys = set(self._waiting_records)
         while True:
             self._waiting_records_changed.clear()
@@ -317,7 +320,7 @@ class Worker:
                 runner.schedule.undo_choice(choice, changed=choice not in free)
 
     async def _claim(self, runner: TaskRunner[Any], choices: list[ClaimCandidate]) -> int:
-        """Claim the chosen tasks that are still free, and return how many were claimed.
+        """Claim the chosen tasks that are still unclaimed, and return how many were claimed.
 
         The tasks start when the watch delivers the changed records.
         """

@@ -30,7 +30,7 @@ class Hold(NamedTuple):
             key-value store refers to it. "session" marks a saved session. "cached" does not protect the blob
             from eviction.
         private: whether the hold hides the blob from other accounts.
-        name: the name of a pin in listings.
+        name: the name under which a pinned blob is listed.
     """
 
     owner: str
@@ -47,7 +47,7 @@ Until the owner of such a blob is known, any account that knows its CID can read
 
 
 class Access(NamedTuple):
-    """Which accounts can read a blob."""
+    """Describes which accounts can read a blob."""
 
     holders: frozenset[str] = frozenset()
     private: bool = False

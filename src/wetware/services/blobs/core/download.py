@@ -124,7 +124,7 @@ class Download:
         Args:
             name: the peer.
             now: the time in seconds, from any monotonic clock.
-            look: whether to only peek, without recording the request as sent.
+            look: if true, return the request without recording it as sent.
         """
         holder = self._holders[name]
         if holder.why:

@@ -85,7 +85,7 @@ class Entry(NamedTuple):
 
     @property
     def content(self) -> Content:
-        """The file's content, which identical files share."""
+        """The size and piece hashes of the file. Identical files have equal values."""
         return Content(self.size, self.pieces)
 
 

@@ -79,7 +79,7 @@ class _Entry(Generic[C]):
 
 
 class Table(Generic[C]):
-    """The entries of one node.
+    """The table of named capabilities on one node.
 
     Attributes:
         revision: the revision of the last change.
@@ -166,7 +166,7 @@ class Table(Generic[C]):
 
     # --- writing ---
     def set(self, name: str, capability: C, quota: Quota) -> int:
-        """Store a capability, charged to `quota`, and return the entry's version.
+        """Store a capability, count it toward `quota`, and return the entry's version.
 
         Raises:
             LocalError: the name is empty or too long.
@@ -185,7 +185,10 @@ class Table(Generic[C]):
         return revision
 
     def check(self, name: str, quota: Quota) -> int:
-        """Check that an entry could be set, and return the size of its name. Raises like `set`."""
+        """Check that an entry could be set, and return the size of its name.
+
+        Raises the same errors as `set`.
+        """
         size = len(name.encode(errors="surrogatepass"))
         if not 0 < size <= MAX_NAME:
             raise LocalError(f"a capability name must be 1 to {MAX_NAME} bytes long, not {size}")
@@ -218,7 +221,7 @@ class Table(Generic[C]):
     def delete(self, name: str, version: int = 0) -> bool:
         """Delete an entry if it has this version, and return whether it was deleted.
 
-        Version 0 matches any.
+        A `version` of 0 matches any version.
         """
         entry = self._entries.get(name)
         if entry is None or version not in (0, entry.version):

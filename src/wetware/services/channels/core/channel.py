@@ -51,7 +51,7 @@ BLOCKED_CALLS_QUOTA: Final = "waiting channel operations"
 
 
 class Case(Generic[V]):
-    """One case of an operation: a send or a receive.
+    """One alternative (case) of a channel operation such as `select`: either a send or a receive.
 
     Attributes:
         channel: the channel of the case.
@@ -105,7 +105,8 @@ class Item(Generic[V]):
         value: the value itself.
         size: the size of the value in bytes.
         number: the value's sequence number within the channel.
-        sender: the case that sends the value; None once it is in the buffer, which completes the case.
+        sender: the send case that offers the value. It becomes None once the value is in the buffer, because
+            the send is then complete.
         taken: whether a receiver has provisionally taken the value.
     """
 
@@ -137,7 +138,7 @@ class Outcome(NamedTuple):
 
 
 class Channel(Generic[V]):
-    """One channel.
+    """The state of one channel: its buffer, and its pending sends and receives.
 
     Args:
         capacity: the number of values that the buffer holds.
@@ -258,7 +259,7 @@ class Channel(Generic[V]):
             done.add(case, "sent")
 
     def _next_match(self) -> tuple[Case[V], Item[V]] | None:
-        """Return the first waiting receiver and the first value for it, or None.
+        """Return the first waiting receiver and the first value that it can receive, or None.
 
         A select never receives a value that it sends itself.
         """
@@ -273,7 +274,7 @@ class Channel(Generic[V]):
         return None
 
     def _first_available(self, besides: Operation | None = None) -> Item[V] | None:
-        """Return the first value that can be received, skipping those that the operation `besides` sends."""
+        """Return the first value that can be received, ignoring values sent by the operation in `besides`."""
         for item in self._items.values():
             sender = item.sender
             if _is_available(item) and (sender is None or sender.operation is not besides):
@@ -346,7 +347,7 @@ def _settle(*channels: Channel[Any]) -> list[Outcome]:
 
 
 def start(operation: Operation) -> list[Outcome]:
-    """Start an operation. If several cases can proceed, the first one does.
+    """Start a send, receive or select. If several of its cases can proceed, the first one is performed.
 
     Raises:
         LimitError: too many values or operations are waiting. The operation was not started.

@@ -113,7 +113,10 @@ class Secrets:
             _check_headers(headers)
 
     def of(self, url: Url, route: Route) -> Headers:
-        """Return the secret headers for a URL. Raises `NotPermittedError` if they would be sent in clear."""
+        """Return the secret headers for a URL.
+
+        Raises `NotPermittedError` if they would be sent unencrypted.
+        """
         readable = url.scheme != "https" and not route.addresses
         headers = tuple(
             pair

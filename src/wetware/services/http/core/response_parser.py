@@ -104,7 +104,10 @@ class ResponseParser:
                 raise ResponseSyntaxError(f"the headers are larger than {HEAD_BYTES} bytes")
 
     def finish(self, *, lost: bool = False) -> bool:
-        """Report that the connection was closed or `lost`. Return whether the response is complete."""
+        """Handle the end of the connection, and return whether the response is complete.
+
+        `lost` is true if the connection was lost instead of being closed cleanly.
+        """
         self.complete = self.complete or (self.status > 0 and self._until_close and not lost)
         self.persistent = False
         self.close()

@@ -67,7 +67,7 @@ class Batch:
         topic: the topic's name.
         stream: a random number that the publishing node chose when it joined the topic.
         first: the sequence number of the first message.
-        messages: the messages; empty if the batch only reveals a gap.
+        messages: the messages; empty if the batch is sent only so that the receiver can detect lost messages.
     """
 
     topic: str
@@ -128,7 +128,7 @@ class Topics:
     Args:
         me: this node's peer id.
         draw: returns a random 64-bit number.
-        changed: called when the set of topics that this node wants has changed.
+        changed: called when the set of topics with local subscribers has changed.
 
     Attributes:
         wanted: the topics that have local subscribers, by name.
@@ -194,7 +194,7 @@ class Topics:
             self._changed()
 
     def unsubscribe(self, topic: Topic, mailbox: Mailbox) -> None:
-        """Remove and close a mailbox."""
+        """Remove a subscriber's message queue from its topic, and close the queue."""
         if topic.mailboxes.pop(mailbox, self) is self:
             return
         mailbox.close()
@@ -317,7 +317,7 @@ class Topics:
 
 
 def _deliver(topic: Topic, node: PeerId, contents: Sequence[bytes]) -> None:
-    """Put one node's messages into all mailboxes of a topic."""
+    """Add messages from one node to the queue of every local subscriber of a topic."""
     if topic.mailboxes:
         messages = [Message(node, content) for content in contents]
         size = sum(map(len, contents))
