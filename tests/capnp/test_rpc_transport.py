@@ -560,7 +560,7 @@ async def test_pipe_works_when_its_owner_transfers_the_bytes_manually():
         content = bytes(out[:most])
         del out[:most]
         if content:
-            to.give(content)
+            to.feed(content)
 
     echo = there.bootstrap(Echo)
     call = echo.child(name="x").child.ping(n=1)

@@ -76,7 +76,7 @@ async def passed(cluster, thing, *, by="ada", prefix=""):
     async with login(cluster, by, 0) as host, login(cluster, by, 1) as recipient:
         cap = await host.cap_store.get("thing", CapStore)
         await (await recipient.cap_store.get("inbox", CapStore)).set(id="thing", cap=cap)
-        yield program.index["thing"]._as(CapStore)
+        yield program.kept["thing"]._as(CapStore)
 
 
 async def works(cap):
@@ -105,7 +105,7 @@ async def test_object_of_a_program_is_handed_off(cluster):
     async with passed(cluster, await program.process.capability()) as cap:
         pass
     assert await works(cap)
-    assert list(program.index) == ["probe"]
+    assert list(program.kept) == ["probe"]
 
 
 @pytest.mark.slow
@@ -205,8 +205,8 @@ async def test_process_and_session_end_with_their_client(cluster):
         granted = [extra.client for extra in host.session.extra]
         for cap in (host.executor, host.session.cap_store, *granted, process.capability):
             assert not hook_of(cap).resolved().transferable
-            await box.set(id=str(len(program.index)), cap=cap)
-        held = list(program.index.values())[-1]._as(Process)
+            await box.set(id=str(len(program.kept)), cap=cap)
+        held = list(program.kept.values())[-1]._as(Process)
         assert (await held.info()).info.pid == process.pid
     await here.monitor()
     with pytest.raises(BrokenError):
@@ -299,7 +299,7 @@ async def test_introduce_uses_handoff_unless_a_node_is_old(cluster, old):
         offered = await recipient.introduce(await host.find(program.process.pid), CapStore)
         receiver = await inbox(cluster, 1)
         await (await recipient.cap_store.get("inbox", CapStore)).set(id="thing", cap=offered)
-    cap = receiver.index["thing"]._as(CapStore)
+    cap = receiver.kept["thing"]._as(CapStore)
     assert await works(cap)
     cluster.clusters[0].use_policy(cluster.policy(ada=DENIED))
     assert await works(cap) == old
@@ -313,7 +313,7 @@ async def pass_through_dialled_sessions(cluster, entry):
         host, recipient = [await first.dial(each.me) or first for each in cluster.clusters[:2]]
         cap = await host.cap_store.get("thing", CapStore)
         await (await recipient.cap_store.get("inbox", CapStore)).set(id="thing", cap=cap)
-    return program.index["thing"]._as(CapStore)
+    return program.kept["thing"]._as(CapStore)
 
 
 @pytest.mark.parametrize("entry", [0, 1, 2], ids=["host", "recipient", "third node"])
@@ -345,7 +345,7 @@ async def test_dialled_session_keeps_the_identity_of_objects_that_return_to_thei
     await box.set(id="here", cap=here)
     bypass = (await own.cap_store.get(id="inbox")).cap._as(CapStore)
     returned = (await bypass.get(id="here")).cap
-    assert list(program.index) == ["here"]
+    assert list(program.kept) == ["here"]
     assert vat.local(returned) is here
     assert vat.local(Membrane().wrap(returned)) is None
     remote_nodes.revoke(cluster.keys["ada"].peer, "revoked")

@@ -77,16 +77,16 @@ async def test_program_capability_resumes_after_reconnection(two):
     for number in range(3):
         two.cut()
         for program, peer in ((one, other), (other, one)):
-            held = program.index["other"]._as(CapStore)
+            held = program.kept["other"]._as(CapStore)
             await again(lambda held=held, number=number: held.set(id=str(number), cap=None))
-            assert str(number) in peer.index
+            assert str(number) in peer.kept
 
 
 async def test_derived_capability_resumes_after_reconnection(two):
     one, other = two.programs
     gift = Program()
-    other.index["gift"] = CapStore(hook_of(gift))
-    held = (await one.index["other"]._as(CapStore).get(id="gift")).cap._as(CapStore)
+    other.kept["gift"] = CapStore(hook_of(gift))
+    held = (await one.kept["other"]._as(CapStore).get(id="gift")).cap._as(CapStore)
     two.cut()
     await again(lambda: held.set(id="x", cap=None))
     assert list(gift.kept) == ["x"]
@@ -94,7 +94,7 @@ async def test_derived_capability_resumes_after_reconnection(two):
 
 async def test_in_flight_call_fails_with_unknown_outcome(two):
     one, other = two.programs
-    held = one.index["other"]._as(CapStore)
+    held = one.kept["other"]._as(CapStore)
     call = asyncio.ensure_future(held.set(id="wait", cap=None))
     await other.asked.wait()
     two.cut()
@@ -102,12 +102,12 @@ async def test_in_flight_call_fails_with_unknown_outcome(two):
         await call
     with pytest.raises(DisconnectedError):
         await held.set(id="x", cap=None)
-    assert "x" not in other.index
+    assert "x" not in other.kept
 
 
 async def test_capability_of_an_ended_program_does_not_resume(two):
     one, other = two.programs
-    held = one.index["other"]._as(CapStore)
+    held = one.kept["other"]._as(CapStore)
     two.cut()
     await other.vat.close()
     with pytest.raises(DisconnectedError, match="the program that offered this capability has ended"):
@@ -138,17 +138,17 @@ async def test_a_raft_group_recovers(two):
     for number, at in places.items():
 
         async def find(other, at=at):
-            found = two.programs[at].index.get(f"raft {other}")
+            found = two.programs[at].kept.get(f"raft {other}")
             if found:
                 await found._as(Raft).id()
             return found and found._as(Raft)
 
         members[number] = RaftNode(number, find, founders=[1, 2])
     for number, at in places.items():
-        two.programs[at].index["own raft"] = Raft(hook_of(members[number].peer(3 - number)))
+        two.programs[at].kept["own raft"] = Raft(hook_of(members[number].peer(3 - number)))
     for number, at in places.items():
-        given = (await two.programs[at].index["other"]._as(CapStore).get(id="own raft")).cap
-        two.programs[at].index[f"raft {3 - number}"] = given
+        given = (await two.programs[at].kept["other"]._as(CapStore).get(id="own raft")).cap
+        two.programs[at].kept[f"raft {3 - number}"] = given
     async with members[1], members[2]:
         for number in range(3):
             await members[1].put(b"x", str(number).encode())

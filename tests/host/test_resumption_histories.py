@@ -35,16 +35,16 @@ class Member:
         stack.push_async_callback(self.program.vat.close)
         self.raft = RaftNode(self.number, self.find, founders=THREE, options=QUICK)
         for other in THREE:
-            self.program.index[f"raft for {other}"] = Raft(hook_of(self.raft.peer(other)))
+            self.program.kept[f"raft for {other}"] = Raft(hook_of(self.raft.peer(other)))
 
     async def meet(self, other):
         """Acquire the other member's program, and the capability that it gives to this one."""
         program = (await introduced_capability(other.node, other.program, self.node))._as(CapStore)
         given = (await program.get(id=f"raft for {self.number}")).cap
-        self.program.index[f"raft {other.number}"] = given._as(Raft)
+        self.program.kept[f"raft {other.number}"] = given._as(Raft)
 
     async def find(self, other):
-        raft = self.program.index[f"raft {other}"]
+        raft = self.program.kept[f"raft {other}"]
         await raft.id()  # as the crawler's workers do
         return raft
 

@@ -13,9 +13,9 @@ class Writer:
 
     def __init__(self, leader):
         self.leader = leader
-        self.hear()
+        self.on_response()
 
-    def hear(self, *_):
+    def on_response(self, *_):
         self.leader.request(Request(self, 0, "key", ("put", "value"), patience=100_000))
 
 

@@ -55,7 +55,7 @@ def listed():
 
 
 def test_table_lists_every_package():
-    assert len(listed()) == len(dict(listed())) == 32
+    assert len(listed()) == len(dict(listed())) == 30
     assert {package for package, says in listed() if says.startswith("work")} == WORK.keys()
 
 

@@ -103,12 +103,12 @@ def test_account_quota_drops_only_from_the_overflowing_queue():
 def test_nested_quota_counts_against_its_parent():
     node = quota()
     one, other = quota(within=node), quota(within=node)
-    one.take("topics", 2)
+    one.acquire("topics", 2)
     with pytest.raises(LimitError):
-        other.take("topics", 2)
+        other.acquire("topics", 2)
     assert (other.used["topics"], node.used["topics"]) == (0, 2)
     one.add("topics", -2)
-    other.take("topics", 2)
+    other.acquire("topics", 2)
 
 
 @given(

@@ -349,7 +349,7 @@ class Threads:
         thread.deadline, thread.sleeping = None, False
         errno = fiber.attempt(fiber, *fiber.arguments)
         if errno is not None:
-            fiber.answer(errno)
+            fiber.complete_call(errno)
             self._is_idle = False  # while it is set, only the main thread's call is attempted
         return errno is not None
 

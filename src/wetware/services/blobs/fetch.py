@@ -332,7 +332,9 @@ class _Fetch:
             f"; and {len(reasons) - MAX_HOLDERS_IN_ERROR} more" if len(reasons) > MAX_HOLDERS_IN_ERROR else ""
         )
         asked = "; ".join(reasons[:MAX_HOLDERS_IN_ERROR]) or "there is no other node to ask"
-        return NoBlobError(f"the blob {self.cid} is not here, and no holder supplied it: {asked}{more}")
+        return NoBlobError(
+            f"the blob {self.cid} is not on this node, and no holder supplied it: {asked}{more}"
+        )
 
 
 def _parse_access(answer: Any) -> Access:
