@@ -252,7 +252,7 @@ def test_cache_directory_cannot_be_granted(ww, wat_program, tmp_path):
     for folder in (tmp_path, tmp_path / "cache"):
         done = ww("run", "--dir", f"{folder}:/d", wat_program("hello"), env=env)
         assert done.returncode == ExitCode.FAILED
-        assert b"native code" in done.stderr
+        assert b"compilation cache" in done.stderr
 
 
 PATCHED = """

@@ -33,7 +33,7 @@ class AccountNode:
         store = store.for_account(account, None)
         self._session = session
         self._store = store
-        self.find, self.rest, self.taken, self.keep = (
+        self.find, self.capture_when_idle, self.snapshot_from_capture, self.keep = (
             store.find,
             store.capture_when_idle,
             store.snapshot_from_capture,
