@@ -40,7 +40,6 @@ _ENDLESS = [
     "sorted(range(10), key=lambda _: sum(range(10**12)))",
     "while True: open('f', 'w').close()",
     "import json\nwhile True: json.loads('[' * 100 + ']' * 100)",
-    "import sys\nsys.setrecursionlimit(10**9)\ndef f(): return f()\nf()",
 ]
 
 _GREEDY = [
@@ -82,6 +81,7 @@ _GREEDY = [
     "import ast\nast.literal_eval('(' * 10**4 + ')' * 10**4)",
     "eval('-' * 10**6 + '1')",
     "compile('(' * 10**5, 'x', 'eval')",
+    "import sys\nsys.setrecursionlimit(10**9)\ndef f(): return f()\nf()",
 ]
 
 _CHATTY = [

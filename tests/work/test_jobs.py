@@ -123,8 +123,12 @@ async def test_highest_priority_starts_first_and_invalid_settings_are_rejected(j
 
 
 async def test_arguments_that_cannot_be_stored_are_rejected(jobs, tmp_path):
-    for spec in ({"capabilities": {"f": print}}, {"http": "a.test"}, {"dirs": {"/d": tmp_path}}):
-        with pytest.raises(LocalError, match="when"):
+    for spec, problem in (
+        ({"capabilities": {"f": print}}, "cannot store the capability 'f'"),
+        ({"http": "a.test"}, "cannot take `http`"),
+        ({"dirs": {"/d": tmp_path}}, "a local directory"),
+    ):
+        with pytest.raises(LocalError, match=problem):
             await jobs.use("1", **spec)
     with pytest.raises(LocalError, match="not plain data"):
         await jobs.add({"a": object()})
