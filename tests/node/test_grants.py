@@ -397,7 +397,7 @@ async def test_native_code_cache_cannot_be_granted(tmp_path, c_program):
     async with Node(runners=1, cache_dir=cache) as node:
         program = await node.load(c_program("files"))
         for path in (tmp_path, cache):
-            with pytest.raises(LocalError, match=r"native code"):
+            with pytest.raises(LocalError, match=r"compilation cache"):
                 await node.spawn(program, args=["list", "/x"], dirs=[Dir(path, "/x", writable=True)])
 
 
