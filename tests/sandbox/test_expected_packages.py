@@ -30,6 +30,9 @@ open("test_a.py", "w").write("def test_a(tmp_path): assert (tmp_path / 'a').writ
 open("test_b.py", "w").write("def test_b(capfd): print(1); assert capfd.readouterr().out.strip() == '1'")
 open("test_c.py", "w").write("def test_c(): assert False")
 pytest.main(["-q", "test_a.py", "test_b.py"]) == 0 and pytest.main(["-q", "test_c.py"]) == 1""",
+    "matplotlib": "import matplotlib.pyplot as plt; plt.plot([1, 2])[0].get_ydata()[1] == 2",
+    "pillow": "from PIL import Image; Image.new('L', (2, 3)).rotate(90, expand=True).size == (3, 2)",
+    "seaborn": "import seaborn; len(seaborn.histplot([1, 2, 2], bins=2).patches) == 2",
     "pytz": """
 import datetime, pytz
 pytz.timezone("Asia/Tokyo").utcoffset(datetime.datetime(2024, 1, 1)).seconds == 9 * 3600""",

@@ -83,6 +83,6 @@ async def test_builder_with_endless_output_is_killed(builder, monkeypatch):
     folder = builder("head -c 100000 /dev/zero > large; exec sleep 1000")
     monkeypatch.setattr(runner, "MAX_BUILD_DISK_BYTES", 50_000)
     monkeypatch.setattr(runner, "_SIZE_POLL_SECONDS", 0.001)
-    with pytest.raises(LimitError, match="has written 100"):
+    with pytest.raises(LimitError, match=r"has written \d+ bytes; 50000 are allowed"):
         await runner._run_builder(folder, folder / "out")
     assert gone(int((folder / "pid").read_text()))
