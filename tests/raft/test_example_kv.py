@@ -97,7 +97,10 @@ async def test_manually_started_member_exits_on_stdin_eof(tmp_path):
     assert process.returncode == 0, "its log says who founded the group"
     process, told, wrong = await run(program, "4", str(tmp_path), "--founders", "2,3")
     assert process.returncode == 1
-    assert wrong == b"member 4: member 4 is not a founder; start it without founders, then add it\n"
+    assert wrong == (
+        b"member 4: member 4 is not a founder of the group; "
+        b"start it without `founders`, then add it to the group\n"
+    )
 
 
 def test_the_generated_module_is_up_to_date():
