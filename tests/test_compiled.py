@@ -28,7 +28,7 @@ def test_listed_modules_exist_and_are_unique():
 
 
 @pytest.mark.parametrize("module", MODULES)
-def test_records_behave_as_in_python(module):
+def test_compiled_dataclasses_are_marked_so_that_they_can_be_pickled(module):
     """Native classes are picklable only if marked, and frozen ones never. Both failures are silent."""
     for node in classes(module):
         marks = [ast.unparse(decorator) for decorator in node.decorator_list]
@@ -69,7 +69,7 @@ def test_the_compiled_modules_are_used(package):
 
 
 @pytest.mark.nightly
-def test_no_attribute_is_inferred_as_none(package):
+def test_mypyc_infers_no_attribute_type_as_none(package):
     """Rule 4 of `compiled_modules`: if it is broken, an error path itself fails with a `TypeError`."""
     files = list(package.glob("c/wetware/__native__compiled*.c"))
     assert len(files) == 2

@@ -34,7 +34,7 @@ def imports_at_run_time(tree: ast.Module) -> set[str]:
     return found
 
 
-def test_cores_do_no_io():
+def test_core_modules_do_not_import_io_clock_or_random_modules():
     """Cores do not read clocks, use randomness, or open anything."""
     wrong = {}
     for name in MODULES:

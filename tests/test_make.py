@@ -82,7 +82,7 @@ def test_finished_setup_is_not_repeated(make):
     )
 
 
-def test_a_changed_project_is_installed_into_the_same_environment(make):
+def test_changed_dependencies_are_installed_into_the_existing_environment(make):
     made = make.stamp_of(PYPROJECT, "dev", ["pip"])
     assert make.is_done(made, make.stamp_of(PYPROJECT + "[tool.ruff]\nline-length = 99\n", "dev", []))
     wanted = make.stamp_of(PYPROJECT.replace("pytest>=8", "pytest>=9"), "dev", [])
@@ -130,7 +130,7 @@ def without_ensurepip(make, tmp_path, monkeypatch):
 
 @pytest.mark.usefixtures("without_ensurepip")
 @pytest.mark.slow
-def test_outside_pip_is_used_without_ensurepip(make):
+def test_system_pip_is_used_if_ensurepip_is_missing(make):
     command = make.create_venv()
     assert command[-2:] == ["--python", str(make.PYTHON)]
     where = subprocess.run([*command, "--version"], capture_output=True, text=True, check=True, timeout=60)

@@ -39,7 +39,7 @@ async def test_purge_deletes_one_account_and_leaves_the_others(tmp_path):
         assert await ada.blobs.list() == []
 
 
-async def test_new_policy_revokes_only_accounts_that_lose_a_grant(tmp_path):
+async def test_policy_change_revokes_only_the_accounts_that_lose_a_grant(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT, cleo='grant = "all"') as cluster:
         ada, bob, cleo = [await cluster.login(name) for name in cluster.keys]
         kept, *_ = [await user.node.spawn(SLEEPER, detached=True) for user in (ada, bob, cleo)]
@@ -58,7 +58,7 @@ async def test_new_policy_revokes_only_accounts_that_lose_a_grant(tmp_path):
             await (await cluster.login("ada")).blobs.put(bytes(601))
 
 
-async def test_a_process_of_a_tenant_inherits_its_restriction(tmp_path):
+async def test_process_of_a_tenant_sees_only_processes_of_that_tenant(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         ada, bob = [await cluster.login(name) for name in cluster.keys]
         guests, executors = cluster.nodes[0].guests, []

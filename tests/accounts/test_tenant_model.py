@@ -115,7 +115,7 @@ OPERATIONS = [method for name, method in vars(Tenant).items() if name[0] != "_" 
 
 
 @pytest.mark.parametrize(("seed", "steps"), [(0, 60), pytest.param(1, 600, marks=pytest.mark.slow)])
-async def test_tenant_results_match_a_single_tenant_model(tmp_path, seed, steps):
+async def test_each_tenant_gets_the_same_results_as_if_it_were_alone(tmp_path, seed, steps):
     chance = random.Random(seed)
     async with tenant_cluster(tmp_path, ada=ENTRY, bob=ENTRY, cleo=ENTRY) as cluster:
         tenants = [Tenant(await cluster.login(name)) for name in cluster.keys]

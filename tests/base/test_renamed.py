@@ -25,7 +25,7 @@ async def coroutine(*, max_attempts=1):
     return max_attempts
 
 
-def test_former_and_current_name_reach_the_same_parameter():
+def test_old_and_new_keyword_names_set_the_same_parameter():
     assert [plain("a"), plain("a", tries=2), plain("a", max_attempts=3)] == [("a", 1), ("a", 2), ("a", 3)]
 
 

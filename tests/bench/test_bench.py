@@ -218,7 +218,7 @@ async def test_no_performance_counter_exceeds_the_committed_baseline():
     assert not guard.find_regressions(found, committed), "if it is worth it: python -m wetware.bench.guard"
 
 
-def test_guard_fails_above_ten_percent_regression():
+def test_regression_guard_fails_if_a_counter_grows_by_more_than_ten_percent():
     committed = {"call": {"bytes": 100.0, "steps": 1000.0}}
     assert not guard.find_regressions({"call": {"bytes": 110.0, "steps": 10.0, "new": 5.0}}, committed)
     assert guard.find_regressions({"call": {"bytes": 111.0}}, committed) == [

@@ -71,7 +71,7 @@ def test_message_decodes_identically_in_another_memory_layout():
         assert without_size(describe(moved(message))) == without_size(line)
 
 
-def test_capabilities_released_by_finish_are_freed_after_the_answers_are_sent():
+def test_finish_message_frees_capabilities_only_after_pending_replies_are_sent():
     a, b = SimVat("a"), SimVat("b")
     link = SimLink(a, b, {"b": b.object("root")})
     root = link.connection("a").bootstrap()

@@ -95,7 +95,7 @@ def test_calls_queued_on_a_promise_are_delivered_before_later_calls():
     assert [call.method_id for call in vat.inbox] == list(range(5))
 
 
-def test_an_answer_settles_once():
+def test_finishing_an_answered_call_again_changes_nothing():
     vat = SimVat("a")
     thing = vat.object("x")
     answer = thing.send(INTERFACE, 0, content())
@@ -118,7 +118,7 @@ def test_repeatedly_raised_error_retains_no_traceback():
     assert broken.error.__traceback__ is None
 
 
-def test_failing_agenda_callback_does_not_drop_later_callbacks():
+def test_failing_queued_callback_does_not_drop_later_callbacks():
     vat = SimVat("a")
     done = []
     vat.agenda.post(lambda _: 1 / 0, None)

@@ -173,7 +173,7 @@ async def test_methods_keep_their_names_when_parameters_collide(schemas):
     assert m.Mail.new().released_ == 7
 
 
-def test_field_accessors_also_exist_under_the_alias(schemas):
+def test_renamed_field_keeps_its_accessors_under_the_underscore_alias(schemas):
     m = schemas.module(
         "struct Mail { message @0 :List(Text); } struct Envelope { message @0 :Mail; union { read @1 :Mail;"
         " new @2 :List(Text); context :group { a @3 :Text; } } }"

@@ -269,7 +269,7 @@ async def test_cancellation_propagates_through_a_proxy():
     await until(lambda: lab.stops == 1)
 
 
-async def test_call_and_cancellation_in_the_same_write():
+async def test_call_cancelled_before_it_is_flushed_still_stops_its_handler():
     lab = Lab()
     mine, _ = pair(lab)
     echo = mine.bootstrap(Echo)
@@ -345,7 +345,7 @@ async def test_suspended_handler_does_not_delay_other_calls():
         call.cancel()
 
 
-async def test_handlers_have_tasks_timeouts_groups_and_context_variables():
+async def test_each_handler_runs_in_its_own_task_and_context():
     name = contextvars.ContextVar("name", default="none")
     seen = []
 

@@ -115,7 +115,7 @@ def test_passed_capability_is_called_directly_and_outlives_the_giver():
     assert world.leftovers() == {}
 
 
-def test_chain_of_givers_ends_in_one_hop_and_one_membrane():
+def test_capability_passed_along_a_chain_connects_directly_to_its_host():
     world = World("abcde")
     cap = world.root("b", "a")
     for giver, recipient in itertools.pairwise("bcde"):
@@ -188,7 +188,7 @@ def test_capability_that_returns_to_its_host_over_another_connection_becomes_loc
     ],
     ids=["unreachable", "recipient denied", "giver denied", "giver denied by c", "no Accept", "no node"],
 )
-def test_failed_handoff_falls_back_to_the_giver(obstacle):
+def test_failed_handoff_falls_back_to_proxying_through_the_giver(obstacle):
     world = World()
     target = world.root("b", "a")
     obstacle(world)
@@ -200,7 +200,7 @@ def test_failed_handoff_falls_back_to_the_giver(obstacle):
 
 
 @pytest.mark.parametrize("old", "abc")
-def test_vat_of_level_1_in_any_role_falls_back_to_the_giver(old):
+def test_handoff_falls_back_to_proxying_if_any_vat_supports_only_level_1(old):
     world = World(old=old)
     assert world.path(world.give("b", "c", world.root("b", "a"))) == ["cb", "ba"]
     assert world.leftovers() == {}
@@ -213,14 +213,14 @@ def test_capability_not_marked_as_transferable_is_not_handed_off():
     assert world.path(cap) == ["cb", "ba"]
 
 
-def test_host_refuses_a_provision_of_a_capability_that_it_has_not_marked():
+def test_host_refuses_to_hand_off_a_capability_that_it_did_not_mark_transferable():
     world = World(private="a")
     target = world.root("b", "a")
     target.transferable = True
     assert world.path(world.give("b", "c", target)) == ["cb", "ba"]
 
 
-def test_membrane_of_the_giver_is_not_bypassed():
+def test_capability_wrapped_in_a_membrane_is_proxied_instead_of_handed_off():
     world, boundary = World(), Membrane()
     cap = world.give("b", "c", boundary.wrap_hook(world.root("b", "a")))
     assert world.path(cap) == ["cb", "ba"]

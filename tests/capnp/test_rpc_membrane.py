@@ -36,7 +36,7 @@ async def test_only_allowed_methods_cross_the_membrane(done):
         await child.blob(data=b"x")
 
 
-async def test_arguments_are_checked_without_a_copy():
+async def test_membrane_check_can_reject_a_call_by_its_arguments():
     def small(crossing):
         if (crossing.interface_id, crossing.method_id) == PING:
             n = crossing.params.root(Echo.PingParams).n

@@ -156,7 +156,7 @@ async def test_killing_the_server_fails_calls_in_flight(their_server):
         await child.ping(n=1)
 
 
-async def test_a_keep_alive_ping_is_echoed(their_server):
+async def test_keep_alive_ping_is_answered_by_a_pycapnp_server(their_server):
     connection = their_server.connection
     await connection.bootstrap(Echo).ping(n=1)
     before = connection.link.peer.messages_in

@@ -80,7 +80,7 @@ async def test_one_stream_does_not_wait_for_another():
     await stuck
 
 
-async def test_first_error_is_raised_by_later_calls_and_by_drained():
+async def test_stream_error_is_raised_by_later_calls_and_when_waiting_for_the_stream():
     mine, _ = pair(Lab())
     echo = mine.bootstrap(Echo)
     await echo.write(data=b"fail")

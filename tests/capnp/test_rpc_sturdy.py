@@ -14,7 +14,7 @@ from wetware.errors import LimitError, LocalError
 KEY = bytes(range(32))
 
 
-def test_sealer_opens_only_its_own_tokens():
+def test_sealed_token_opens_only_unmodified_and_with_the_same_key():
     sealer = Sealer(KEY)
     token = sealer.seal(b"inbox/7")
     assert sealer.open(token) == b"inbox/7"

@@ -52,7 +52,7 @@ def certificate(tmp_path_factory):
         check=False,
     )
     if made.returncode:
-        pytest.skip("openssl is not there to make a certificate")
+        pytest.skip("openssl could not create a certificate")
     return str(cert), str(key)
 
 
@@ -179,7 +179,7 @@ async def test_many_calls_are_batched_into_one_write(tmp_path):
         assert sum(writes) >= 100
 
 
-async def test_sequential_calls_take_one_loop_iteration_per_end(tmp_path, monkeypatch):
+async def test_sequential_calls_take_one_loop_iteration_on_each_side(tmp_path, monkeypatch):
     async with connected("unix", Lab(), tmp_path) as (mine, _):
         echo = mine.bootstrap(Echo)
         await echo.ping(n=1)
@@ -240,7 +240,7 @@ async def holding_relay(port):
         yield relay.sockets[0].getsockname()[1], waiting, pass_on
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not gather")
+@pytest.mark.skipif(sys.platform != "linux", reason="needs the SO_RCVLOWAT behaviour of Linux")
 async def test_small_replies_are_coalesced_without_being_delayed():
     async with Vat(Lab()) as server, Vat() as vat:
         listener = await server.listen_tcp()
@@ -460,7 +460,7 @@ async def test_half_open_connections_are_closed(tmp_path):
             await raw.__aexit__()
 
 
-async def test_garbage_ends_one_connection_only(tmp_path):
+async def test_garbage_input_closes_only_the_connection_that_sent_it(tmp_path):
     async with serving(Lab(), tmp_path, Options()) as server, Vat() as vat:
         good = await vat.connect_unix(str(tmp_path / "s"))
         echo = good.bootstrap(Echo)

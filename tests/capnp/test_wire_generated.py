@@ -162,7 +162,7 @@ class TestUnions:
             with pytest.raises(InactiveMemberError, match=f"square, not {name}"):
                 getattr(shape, name)
 
-    def test_match_statement_works_on_which(self):
+    def test_match_statement_can_dispatch_on_the_active_union_member_name(self):
         def area(shape):
             match shape.which:
                 case "circle":
@@ -176,7 +176,7 @@ class TestUnions:
         assert area(reread(e.Shape.new(circle=2.0))) == 12
         assert area(reread(e.Shape.new(nothing=True))) == 0
 
-    def test_match_statement_works_on_member_patterns(self):
+    def test_match_statement_can_destructure_a_union_member(self):
         match reread(e.Shape.new(name="n", square=2.0)):
             case e.Shape(circle=_):
                 pytest.fail("it is not a circle")

@@ -51,7 +51,7 @@ def test_bound_structs_have_typed_fields():
         e.Bound.new(text={"value": 5})
 
 
-def test_binding_applies_to_recursive_types_groups_and_nested_nodes():
+def test_generic_type_binding_applies_to_recursive_types_groups_and_nested_types():
     tree = e.Bound.new(
         tree={
             "value": "root",
@@ -126,7 +126,7 @@ async def test_bound_server_receives_and_returns_typed_values():
     assert counted.as_reader().root(e.Box_of_Point).value.x == 3
 
 
-def test_calls_without_capability_results_set_the_no_pipelining_hint():
+def test_call_that_returns_no_capabilities_sets_the_no_pipelining_hint():
     hook = Recorder()
     lab = e.Lab(hook)
     lab.start(name="x")

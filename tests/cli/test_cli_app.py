@@ -278,7 +278,7 @@ def test_documented_table_lists_each_exit_code_once():
     assert codes == [str(code.value) for code in ExitCode]
 
 
-def test_json_is_a_per_command_option(command, capsys):
+def test_json_option_after_the_command_name_selects_json_output(command, capsys):
     command(Answer, app_module.json_option)
     assert run_command_line(["probe", "--json"]) == 7
     assert json.loads(capsys.readouterr().out) == {}

@@ -131,7 +131,7 @@ def test_systemd_unit_is_valid(tmp_path):
         check=False,
     )
     if "Failed to initialize manager" in done.stderr or "Failed to setup" in done.stderr:
-        pytest.skip("systemd-analyze cannot look at units here")
+        pytest.skip("systemd-analyze cannot verify units on this machine")
     assert (done.returncode, done.stderr) == (0, "")
 
 

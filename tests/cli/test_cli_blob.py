@@ -33,7 +33,7 @@ def listed(fleet, node):
     return json.loads(fleet.ww("blob", "ls", "--json", "--on", node.short, code=0).stdout)["blobs"]
 
 
-def test_directory_can_be_put_listed_fetched_and_removed(fleet, data, tmp_path):
+def test_directory_can_be_uploaded_listed_fetched_and_removed(fleet, data, tmp_path):
     cid = fleet.ww("blob", "put", data, "--all", code=0).stdout.decode().strip()
     for node in fleet.nodes:
         (row,) = listed(fleet, node)

@@ -79,7 +79,7 @@ def test_mistyped_command_gets_a_suggestion(ww, typed, meant):
     assert f"hint: did you mean {meant}" in done.stderr.decode()
 
 
-def test_no_suggestion_without_a_close_match(ww):
+def test_unknown_command_without_a_close_match_gets_no_suggestion(ww):
     done = ww("qqq")
     assert done.stderr.decode().splitlines()[1] == "ww: hint: ww --help lists the commands"
 

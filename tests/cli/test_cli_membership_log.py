@@ -75,7 +75,7 @@ async def test_duplicate_node_key_is_reported_once():
     assert "another node uses the same key: give each node its own --data directory" in told[3]
 
 
-async def test_widely_spaced_restarts_are_each_logged():
+async def test_restarts_far_apart_in_time_are_each_logged():
     times = iter(range(0, 10_000, 100))
     lines = []
     await log_membership_events(

@@ -102,7 +102,7 @@ def test_unknown_node_name_is_an_error(name):
 
 
 @given(st.lists(st.text("abAB1", min_size=8, max_size=12), min_size=1, max_size=30, unique=True))
-def test_short_names_resolve_to_their_own_node(tails):
+def test_shortened_node_name_resolves_to_the_same_node(tails):
     """Each short name is the shortest unique prefix with at least six characters."""
     rows = [row(tail) for tail in tails]
     short = short_names(rows)
@@ -229,7 +229,7 @@ def test_subtree_selection_returns_a_process_and_its_descendants():
 
 
 # --- exit codes ---
-def test_run_of_several_processes_exits_with_the_first_failure():
+def test_multi_process_run_exits_with_the_code_of_the_first_failure():
     def ran(*reasons, interrupted=0):
         return ExitedProcesses("p", "z", [("2@x", ROWS[0], 0.1, reason) for reason in reasons], interrupted)
 

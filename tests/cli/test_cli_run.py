@@ -79,12 +79,12 @@ def test_fast_path_and_parser_build_the_same_request(requests, words):
 @pytest.mark.parametrize(
     "words", [[], ["run"], ["run", ""], ["run", "-"], ["run", "--json", "x"], ["ps", "x"], ["run", "z" * 60]]
 )
-def test_fast_path_declines_other_command_lines(requests, words):
+def test_fast_path_leaves_other_command_lines_to_the_full_parser(requests, words):
     assert run_fast_path(words) is None
     assert not requests
 
 
-def test_fast_path_declines_when_options_are_set_in_the_environment(requests, monkeypatch):
+def test_fast_path_is_skipped_when_options_are_set_in_the_environment(requests, monkeypatch):
     monkeypatch.setenv("WW_RUN_DEADLINE", "10s")
     assert run_fast_path(["run", "prog.wasm"]) is None
     assert not requests

@@ -252,7 +252,7 @@ def row(**changes):
         ("none=*", False),
     ],
 )
-def test_where_conditions_match_nodes(text, matches):
+def test_where_option_selects_nodes_by_condition(text, matches):
     assert matches_conditions(row(), [parse_condition(text)]) is matches
 
 

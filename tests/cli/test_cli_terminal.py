@@ -108,11 +108,11 @@ def test_text_without_control_characters_is_unchanged(text, cut):
 
 
 @given(st.text())
-def test_visible_produces_one_printable_line(name):
+def test_escaping_any_name_produces_one_printable_line(name):
     text = escape_controls(name)
     assert not FORBIDDEN.search(text.replace("\n", ""))
     text.encode()  # any input can be encoded
 
 
-def test_visible_escapes_control_and_bidi_characters():
+def test_control_and_bidi_characters_are_escaped():
     assert escape_controls("a\x1b[2Jb\u202ec\udc80") == r"a\x1b[2Jb\u202ec\udc80"

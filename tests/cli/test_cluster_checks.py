@@ -33,7 +33,7 @@ async def health(tmp_path):
         yield health
 
 
-async def test_healthy_cluster_passes_and_stuck_work_fails(health):
+async def test_health_checks_pass_on_a_healthy_cluster_and_fail_if_a_job_cannot_start(health):
     assert {(await check(health))[0] for check in CLUSTER_CHECKS.values()} == {"ok"}
     await (await health.fleet.client.jobs("mail")).add(["ada"])
     state, found, _ = await CLUSTER_CHECKS["work"](health)
@@ -72,7 +72,7 @@ def test_only_the_selected_namespace_is_checked(ns, monkeypatch):
     assert ClusterCheckRunner({"ns": ns}).outcomes["work"] == (absent if ns == "typo" else ("wrong", ns, ""))
 
 
-async def test_check_that_needs_a_grant_is_reported_as_missing_and_names_the_grant(tmp_path, monkeypatch):
+async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkeypatch):
     async with tenant_cluster(tmp_path, ada='grant = ["questions"]') as cluster:
         client = (await cluster.login("ada")).client
         monkeypatch.setattr(
@@ -83,7 +83,7 @@ async def test_check_that_needs_a_grant_is_reported_as_missing_and_names_the_gra
     assert "'view'" in outcomes["node versions"][1]
 
 
-async def test_store_without_a_leader_is_reported_once_with_its_cause_first(health):
+async def test_leaderless_store_is_reported_once_after_the_problem_that_caused_it(health):
     peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
     voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
     found = health.store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))

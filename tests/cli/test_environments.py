@@ -53,7 +53,7 @@ def sh(tmp_path_factory):
 
     def sh(script, *, mounts=False, **variables):
         if mounts and (os.getuid() != 0 or shutil.which("unshare") is None):
-            pytest.skip("mounts take root and `unshare`")
+            pytest.skip("mounting needs root and `unshare`")
         done = subprocess.run(
             [*(["unshare", "-m"] if mounts else []), "sh", "-c", script],
             env={
@@ -67,7 +67,7 @@ def sh(tmp_path_factory):
             check=False,
         )
         if done.returncode == 99:
-            pytest.skip(f"this environment cannot be made here: {done.stderr.strip()}")
+            pytest.skip(f"cannot create this environment: {done.stderr.strip()}")
         return done
 
     return sh
@@ -163,7 +163,7 @@ def test_unrelated_ww_variables_do_not_affect_commands(sh, program):
 
 
 # --- signals ---
-@pytest.mark.skipif(shutil.which("unshare") is None or os.getuid() != 0, reason="pid namespaces take root")
+@pytest.mark.skipif(shutil.which("unshare") is None or os.getuid() != 0, reason="needs root and `unshare`")
 def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
     """The kernel delivers only handled signals to pid 1."""
     fifo = tmp_path / "fifo"
@@ -177,7 +177,7 @@ def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
         children = Path(f"/proc/{outer.pid}/task/{outer.pid}/children")
         while not (inner := children.read_text().split()):
             if outer.poll() is not None:
-                pytest.skip(f"no pid namespace can be made here: {outer.stderr.read().decode()}")
+                pytest.skip(f"cannot create a pid namespace: {outer.stderr.read().decode()}")
         while "SigCgt" not in (status := Path(f"/proc/{inner[0]}/status").read_text()) or not (
             int(status.partition("SigCgt:")[2].split()[0], 16) & 1 << (signal.SIGTERM - 1)
         ):

@@ -63,7 +63,7 @@ async def test_metrics_count_process_exits_store_writes_and_blobs(url, node):
     assert samples["wetware_blob_space_used_bytes"] >= 10_000
 
 
-async def test_failing_extension_does_not_hide_the_others(url, node):
+async def test_failing_extension_does_not_hide_the_metrics_of_other_extensions(url, node):
     class Failing(Extension):
         async def metrics(self):
             raise BrokenError("no quorum")
@@ -77,7 +77,7 @@ async def test_failing_extension_does_not_hide_the_others(url, node):
     assert (samples["wetware_collector_failures"], samples['wetware_orders_total{state="paid"}']) == (1, 4)
 
 
-async def test_rules_dashboard_and_reference_match_the_exported_metrics(url, node):
+async def test_alert_rules_dashboard_and_docs_match_the_exported_metrics(url, node):
     await (await node.jobs("private-name")).add(["private-key"])
     samples = await scrape(url)
     assert "private" not in "".join(samples)

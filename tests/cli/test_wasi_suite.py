@@ -68,7 +68,7 @@ def judged(done, spec):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", found())
-def test_wasi_test_passes_if_it_passes_in_plain_wasmtime(ww, tmp_path, path):
+def test_wasi_suite_has_no_failures_beyond_those_of_plain_wasmtime(ww, tmp_path, path):
     described = path.with_suffix(".json")
     spec = json.loads(described.read_text()) if described.exists() else {}
     roots = ["", ""]
@@ -82,7 +82,7 @@ def test_wasi_test_passes_if_it_passes_in_plain_wasmtime(ww, tmp_path, path):
         check=False,
     )
     if wrong := judged(plain, spec):
-        pytest.skip(f"in wasmtime alone {wrong}")
+        pytest.skip(f"also fails in plain wasmtime: {wrong}")
     options = [f"--env={name}={value}" for name, value in spec.get("env", {}).items()]
     if roots[1]:
         options.append(f"--dir={roots[1]}:/:rw")

@@ -78,7 +78,7 @@ async def test_spawn_under_an_ended_parent_fails(there, here):
     assert here.ps() == []
 
 
-async def test_numbered_spawn_prepends_pid_ppid_and_cid_to_arguments(there, c_program):
+async def test_numbered_option_prepends_pid_ppid_and_cid_to_the_arguments(there, c_program):
     """The name is only for display, and is not passed as an argument."""
     program = c_program("env_args").read_bytes()
     process = await there.spawn(program, name="crawler", args=["a"], numbered=True, stdout="pipe")
@@ -90,7 +90,7 @@ async def test_numbered_spawn_prepends_pid_ppid_and_cid_to_arguments(there, c_pr
     assert (await process.info()).name == "crawler"
 
 
-async def test_ungranted_view_cannot_be_delegated(there, here):
+async def test_client_without_the_cluster_view_cannot_grant_it_to_a_program(there, here):
     with pytest.raises(LocalError, match="cannot grant the cluster view"):
         await there.spawn(SLEEP, view=True)
     assert here.ps() == []

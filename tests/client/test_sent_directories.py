@@ -85,7 +85,7 @@ async def test_concurrent_uploads_to_three_nodes_send_each_byte_once(tmp_path, m
         assert sum(map(len, read)) == sent.blob.manifest.size
 
 
-async def test_unconnected_nodes_each_get_the_directory_from_the_client(tmp_path, data):
+async def test_nodes_that_cannot_reach_each_other_get_the_directory_from_the_client(tmp_path, data):
     """The nodes cannot fetch from each other."""
     policy = Policy("allow", Grant(frozenset({"exec", "blobs"})))
     async with blob_nodes(tmp_path, 2, policy=policy) as world:

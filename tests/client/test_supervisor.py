@@ -40,7 +40,7 @@ async def test_killed_child_is_restarted_alone(node):
     assert node.ps() == []
 
 
-async def test_rest_for_one_restarts_the_children_started_after_the_failed_one(node):
+async def test_rest_for_one_strategy_restarts_the_failed_child_and_all_later_children(node):
     children = [sleeper(node, name) for name in "abc"]
     async with Supervisor(children, strategy="rest-for-one") as supervisor:
         await supervisor.ready()

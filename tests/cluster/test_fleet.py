@@ -386,7 +386,7 @@ def test_replayed_datagrams_change_nothing(fleet):
     try:
         tap = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x0800))
     except (OSError, AttributeError) as error:
-        pytest.skip(f"packets cannot be recorded here: {error}")
+        pytest.skip(f"cannot capture packets: {error}")
     with tap:
         tap.bind(("lo", 0))
         tap.settimeout(0.1)

@@ -56,7 +56,7 @@ def test_replayed_hello_is_rejected():
         open_hello(RING, "ww", b"d" * CHALLENGE_BYTES, said_hello())
 
 
-def test_relayed_hello_does_not_admit_the_relay():
+def test_attacker_that_relays_the_hello_cannot_authenticate():
     """An attacker can relay the messages, but each end then expects the other's key in TLS."""
     who, challenge = open_hello(RING, "ww", CHALLENGE, said_hello())
     assert who.peer == ANNA  # not the attacker that relayed it

@@ -11,7 +11,7 @@ from wetware.errors import LocalError
 ONE, TWO = ClusterKey(b"1" * 32), ClusterKey(b"2" * 32)
 
 
-def test_paths_follow_environment_variables():
+def test_key_paths_are_taken_from_environment_variables():
     assert data_path({"WW_DATA": "/a", "XDG_DATA_HOME": "/b"}) == Path("/a")
     assert data_path({"XDG_DATA_HOME": "/b"}) == Path("/b/wetware")
     assert data_path({"XDG_DATA_HOME": "relative"}) == data_path({})

@@ -110,7 +110,7 @@ async def test_fragmented_hello_is_accepted():
             assert await reader.readexactly(100)
 
 
-async def test_unauthenticated_connections_evict_each_other():
+async def test_unauthenticated_connections_cannot_lock_out_a_member():
     """A peer with the key is admitted, however many unauthenticated connections are open."""
     async with start_listener(max_unauthenticated=5) as (listener, address, came):
         strangers = [await asyncio.open_connection(address.host, address.port) for _ in range(20)]

@@ -15,7 +15,7 @@ from wetware.cluster.net.tls import Tls, channel_of
 
 ANNA, BERT, ROGUE = key(1), key(2), key(3)
 
-pytestmark = pytest.mark.skipif(not hasattr(socket, "SO_PEERCRED"), reason="Linux tells who is there")
+pytestmark = pytest.mark.skipif(not hasattr(socket, "SO_PEERCRED"), reason="needs SO_PEERCRED")
 
 
 async def test_local_socket_authenticates_both_ends():

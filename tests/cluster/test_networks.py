@@ -92,7 +92,7 @@ def test_packet_loss_removes_no_member(fleet, lan):
         for host, _ in lan:
             host.lossy(10)
     except OSError as error:
-        pytest.skip(f"packets cannot be lost here: {error}")
+        pytest.skip(f"cannot simulate packet loss: {error}")
     late = start(fleet, lan[0][0], "--meta", "late=yes")
     fleet.meet([late, *(node for _, node in lan)])
     for node in (late, *(node for _, node in lan)):

@@ -34,7 +34,7 @@ def test_account_is_matched_by_name_or_peer_id():
     assert [Policy.allow_all().has_name(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
-def test_policy_mode_only_admits_just_the_listed_accounts():
+def test_only_mode_admits_no_accounts_beyond_those_listed():
     policy = Policy.parse(f"""
         [login]
         policy = "only"
@@ -50,7 +50,7 @@ def test_policy_mode_only_admits_just_the_listed_accounts():
         policy.decide(C)
 
 
-def test_policy_mode_allow_admits_all_except_denied_accounts():
+def test_allow_mode_admits_every_account_that_is_not_denied():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"

@@ -98,7 +98,7 @@ def test_range_bounds_are_inclusive(snapshot):
     assert run(snapshot, All(), To(ident(3))) == [1, 2, 3]
 
 
-def test_range_past_the_last_entry_terminates(snapshot):
+def test_range_that_ends_past_the_last_entry_returns_the_remaining_entries(snapshot):
     """The Go implementation dereferences nil here."""
     assert run(snapshot, From(host("alpha")), To(host("zzz"))) == [1, 3, 4, 2]
     assert run(snapshot, From(host("zzz"))) == []

@@ -40,7 +40,7 @@ def register(directory):
         registration.close()
 
 
-def test_path_follows_environment_variables():
+def test_runtime_path_is_taken_from_environment_variables():
     assert runtime_path({"WW_RUNTIME": "/a", "XDG_RUNTIME_DIR": "/b"}) == Path("/a")
     assert runtime_path({"XDG_RUNTIME_DIR": "/b"}) == Path("/b/wetware")
     assert runtime_path({"XDG_RUNTIME_DIR": "relative"}) == runtime_path({})

@@ -132,7 +132,7 @@ def test_links_and_topics_work_across_versions(trees, cluster, user):
 
 def test_store_survives_restarting_nodes_with_the_other_version(trees, tmp_path):
     if not (trees["before"] / "src/wetware/schema/store.capnp").exists():
-        pytest.skip("the version has no store")
+        pytest.skip("the earlier version has no store")
     env = {name: environment(tree, tmp_path) for name, tree in trees.items()}
     versions = dict(enumerate(("before", "today", "before")))
     with contextlib.ExitStack() as stack:

@@ -173,7 +173,7 @@ def test_moved_module_warns_with_its_new_location():
 
 
 @pytest.mark.parametrize(("version", "module"), everything("names"))
-def test_documented_names_are_compatible(today, version, module):
+def test_names_documented_in_earlier_versions_still_work(today, version, module):
     lost = [
         f"{module}.{name}: {one}"
         for name, was in BEFORE[version]["names"][module].items()

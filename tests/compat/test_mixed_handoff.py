@@ -36,7 +36,7 @@ async def test_channel_can_be_passed_between_old_and_new_nodes_in_both_direction
             await stack.enter_async_context(connect(node.address, timeout=60, **options)) for node in nodes
         ]
         if not any(extra.name == "channels" for extra in clients[0].session.extra):
-            pytest.skip("this version has no channels")
+            pytest.skip("the earlier version has no channels")
         for host, recipient in (clients, clients[::-1]):
             channel = await Channel.make_at(host.session, str, 1)
             store = (await recipient.reached()).cap_store

@@ -46,14 +46,14 @@ def run(before, tmp_path):
             check=False,
         )
         if any(sign in done.stderr for sign in OFFLINE):
-            pytest.skip("Go's module proxy is out of reach, and go-capnp is not in Go's cache")
+            pytest.skip("Go's module proxy is unreachable, and go-capnp is not in Go's cache")
         assert done.returncode == expected, done.stdout + done.stderr
         return done.stdout
 
     return run
 
 
-def test_documented_programs_run(before, run):
+def test_programs_documented_in_earlier_versions_still_run(before, run):
     texts = [path.read_text(encoding="utf-8") for path in (before / "README.md", *before.glob("docs/*.md"))]
     found = [block for text in texts for block in RUNNABLE.findall(text)]
     assert {"python", "sh"} == {language for language, _ in found}
@@ -74,11 +74,11 @@ def test_documented_programs_run(before, run):
     ],
     ids=lambda words: words[0],
 )
-def test_examples_run(before, run, words):
+def test_examples_of_earlier_versions_still_run(before, run, words):
     if importlib.util.find_spec("componentize_py") is None:
-        pytest.skip("some need Python guests: pip install componentize-py")
+        pytest.skip("some examples need Python guests: pip install componentize-py")
     if not (before / "examples" / words[0]).exists():
-        pytest.skip("the version has no such example")
+        pytest.skip("the earlier version has no such example")
     run(sys.executable, before / "examples" / words[0], *words[1:])
 
 
@@ -89,7 +89,9 @@ def test_old_python_supervisor_example_runs(run):
 
 
 @pytest.mark.parametrize("language", ["python", "c", pytest.param("go", marks=pytest.mark.nightly)])
-def test_projects_are_built_and_tested(before, run, tmp_path, language):
+def test_projects_created_by_earlier_versions_still_build_and_pass_their_tests(
+    before, run, tmp_path, language
+):
     ww(environment(before, tmp_path), "new", language, tmp_path / "greeter")
     project = tmp_path / "greeter"
     run("ww", "build", folder=project)

@@ -154,7 +154,7 @@ def test_node_starts_from_an_old_data_directory(stored, expected):
 async def test_old_store_keeps_items_versions_and_events(stored, expected):
     """This includes those from before the snapshot. New leases get new numbers."""
     if "store" not in expected["node"]:
-        pytest.skip("the version has no store")
+        pytest.skip("the earlier version has no store")
     kept = expected["node"]["store"]
     items = [(item["key"], value_of(item), item["version"]) for item in kept["items"]]
     events = [(event["key"], value_of(event), event["version"]) for event in kept["events"]]
@@ -183,7 +183,7 @@ def value_of(told):
 def test_old_interrupted_transfer_resumes(stored, expected):
     """Chunks that were already received are not fetched again."""
     if "interrupted" not in expected["node"]:
-        pytest.skip("the version has no blobs")
+        pytest.skip("the earlier version has no blobs")
     cid, here = expected["node"]["interrupted"]
     store = BlobStore(stored / "node" / "blobs")
     [(found, folder)] = store.incoming_manifests()

@@ -28,7 +28,7 @@ def library():
 
 
 @pytest.mark.parametrize("module", MODULES)
-async def test_module_passes(library, module):
+async def test_cpython_test_module_has_only_expected_failures(library, module):
     async with Node(runners=1) as node:
         result = await node.run(
             HARNESS.read_text(encoding="utf-8"),

@@ -35,7 +35,7 @@ def program():
     try:
         built = build(ROOT / "build" / "crawler.pyz")
     except LocalError as error:
-        pytest.skip(f"its packages come from PyPI: {error}")
+        pytest.skip(f"cannot fetch the crawler's packages from PyPI: {error}")
     ensure_interpreter(built)
     return built
 

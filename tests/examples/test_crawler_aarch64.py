@@ -14,7 +14,7 @@ pytestmark = [*PYTHON_GUESTS, pytest.mark.nightly]
 
 
 @pytest.mark.timeout(3000)
-async def test_two_architectures_crawl_together(tmp_path):
+async def test_crawl_completes_on_nodes_with_different_cpu_architectures(tmp_path):
     ww = aarch64.interpreting_ww()
     program = build(ROOT / "build" / "crawler.pyz")
     ensure_interpreter(program)

@@ -90,7 +90,7 @@ async def test_redirects_are_bounded(web, fetcher):
     assert len(web.asked) == 1 + 6
 
 
-async def test_slow_drip_page_is_abandoned(web):
+async def test_page_that_arrives_too_slowly_is_abandoned(web):
     page = Nothing(MIB, pause=lambda: asyncio.sleep(0.01))
     web.answers["/"] = 200, {}, page
     made = Http(f"site.test={web.at}")

@@ -17,7 +17,7 @@ PAGE = "http://a.test/x/y.html"
 
 read_in_runs = pytest.mark.skipif(
     sys.version_info < (3, 11, 5),
-    reason="possessive quantifiers do not match here what they should (gh-106052); guests have Python 3.14",
+    reason="possessive quantifiers are broken in this Python (gh-106052); guests have Python 3.14",
 )
 
 
@@ -149,7 +149,7 @@ def test_fast_path_recognizes_ordinary_urls():
     assert seen > 500
 
 
-def test_fast_url_normalization_matches_the_library():
+def test_fast_url_normalization_matches_full_canonicalization():
     choose = random.Random(2)
     seen = 0
     parts = (*PARTS, "%7eme", "%7E", "up", "..", "..", "a?b=2&b=1", "?a=2&a=10&A=1")

@@ -40,7 +40,7 @@ def python(tmp_path):
     try:
         metadata.version("componentize-py")
     except metadata.PackageNotFoundError:
-        pytest.skip("no builder of the interpreter: pip install componentize-py")
+        pytest.skip("cannot build the interpreter: pip install componentize-py")
 
     def run(source, *options, code=1):
         path = tmp_path / "app"

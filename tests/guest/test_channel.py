@@ -211,7 +211,7 @@ async def test_descriptor_3_is_a_socket_and_directories_begin_at_4(
     assert said == ["socket", socket, "nonblocking", "0", "then", "1", "file", "content"]
 
 
-async def test_renumbering_fails_without_a_channel(node, c_program):
+async def test_duplicating_the_channel_descriptor_fails_if_there_is_no_channel(node, c_program):
     process = await spawn(node, c_program("channel"), "dup", channel="none")
     assert await process.monitor() == Exited(16)
 

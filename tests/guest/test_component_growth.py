@@ -83,7 +83,7 @@ async def test_refused_growth_is_detected_in_any_module(node):
     assert reason == Limit("memory", None, SMALL.memory, "exited with code 1")
 
 
-async def test_instrumentation_preserves_other_indices(node):
+async def test_growth_instrumentation_keeps_existing_indices_valid(node):
     """Types, aliases, imports and functions of every kind precede the growth."""
     before = """
         (import "wasi:clocks/monotonic-clock@0.2.0" (instance $clock (export "now" (func (result u64)))))

@@ -269,7 +269,7 @@ async def test_too_many_resources_hit_the_handle_limit(node):
     assert await process.monitor() == Limit("handles", MAX_HANDLES + 1, MAX_HANDLES)
 
 
-async def test_poll_of_two_borrowed_deadlines_returns_the_earlier(node):
+async def test_polling_two_timers_returns_the_earlier_one(node):
     core = """(import "host" "memory" (memory 1))
         (import "host" "subscribe" (func $subscribe (param i64) (result i32)))
         (import "host" "poll" (func $poll (param i32 i32 i32)))

@@ -24,7 +24,7 @@ def python(*arguments):
     try:
         metadata.version("componentize-py")
     except metadata.PackageNotFoundError:
-        pytest.skip("no builder of the interpreter: pip install componentize-py")
+        pytest.skip("cannot build the interpreter: pip install componentize-py")
     done = subprocess.run(
         [sys.executable, "-P", *map(str, arguments)],
         cwd=ROOT,

@@ -85,7 +85,7 @@ def linked(*changes):
     return wat_to_wasm(text.encode())
 
 
-async def test_fused_component_computes_the_same_result(node):
+async def test_merging_the_modules_of_a_component_preserves_its_result(node):
     source = linked()
     fused = fuse(source)
     assert len(IndexSpaces(source).modules) == 6
@@ -96,7 +96,7 @@ async def test_fused_component_computes_the_same_result(node):
         assert await process.monitor() == Exited(0)
 
 
-async def test_fixture_traps_on_a_wrong_result(node):
+async def test_fusing_test_fixture_traps_on_a_wrong_result(node):
     wrong = linked(("(i32.const 41)", "(i32.const 40)"))
     process = await node.spawn(fuse(wrong))
     assert (await process.monitor()).kind == "trapped"

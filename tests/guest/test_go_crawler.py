@@ -123,7 +123,7 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
 
 
 @pytest.mark.nightly
-async def test_crawler_without_a_view_exits_instead_of_waiting(two, crawler, here):
+async def test_crawler_without_the_cluster_view_exits_instead_of_waiting(two, crawler, here):
     """It gets no records, finds no store to register in, and reports that."""
     _, nodes, _ = two
     await nodes[0].cap_store.set("http", Http())
@@ -136,7 +136,7 @@ async def test_crawler_without_a_view_exits_instead_of_waiting(two, crawler, her
         assert (await started.process.wait()).exit_code == 2
 
 
-async def test_program_starts_even_if_its_call_is_cancelled(two):
+async def test_program_starts_even_if_the_exec_call_is_cancelled(two):
     """This holds even if the node must fetch the program first. The program ends with the session."""
     place, nodes, clusters = two
     async with connect([clusters[0].address], runtime=place.runtime, key=ephemeral_key()) as client:

@@ -102,7 +102,7 @@ async def test_empty_session_has_no_capabilities(run):
 
 
 @pytest.mark.parametrize("channel", ["listener", "stream"])
-async def test_sdk_accepts_a_listener_or_a_stream(run, channel):
+async def test_go_sdk_connects_through_a_listener_or_a_stream(run, channel):
     lines = await lines_of(await run("reach", channel=channel))
     assert lines == ["exec false view false store false extra []", "nothing more"]
 
@@ -201,7 +201,7 @@ async def test_concurrent_mutual_links_succeed(run):
 
 
 # --- events ---
-async def test_go_implementation_event_loop_handles_pause_and_resume(run):
+async def test_event_loop_of_the_original_go_sdk_handles_pause_and_resume(run):
     process = await run("loop")
     lines = Lines(process)
     assert [await lines.next(), await lines.next()] == ["ready", "worked"]
@@ -250,7 +250,7 @@ async def test_unresponsive_handler_does_not_block_other_guests(run, node):
     assert await deaf.monitor() == Killed()
 
 
-async def test_a_guest_without_a_handler_is_suspended(run):
+async def test_pause_suspends_a_guest_that_has_no_event_handler(run):
     process = await run("sleep")
     process.pause()
     assert process.info().state == "paused"
@@ -300,12 +300,12 @@ async def test_calls_beyond_the_promise_limit_fail_without_ending_the_guest(run,
     assert await process.monitor() == Exited(0)
 
 
-async def test_guest_makes_200_calls(run):
+async def test_all_200_calls_of_a_guest_reach_the_host(run):
     echo = Echo()
     process = await run("calls", "200", capabilities={"echo": echo})
     await lines_of(process)
     assert len(echo.asked) == 200
 
 
-async def test_guest_spawns_50_children(run):
+async def test_guest_can_spawn_50_children(run):
     assert len(await lines_of(await run("spawns", "50", executor=True))) == 1

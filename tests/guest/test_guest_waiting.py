@@ -193,7 +193,7 @@ async def test_incoming_call_does_not_inherit_the_waiting_task_context(node, tmp
     assert await told(node, tmp_path, source) == ["none", "False"]
 
 
-async def test_call_loop_does_not_starve_timers(node, tmp_path):
+async def test_guest_timers_fire_during_a_continuous_loop_of_calls(node, tmp_path):
     source = """
         async def work(host, gate):
             gone = []

@@ -22,7 +22,7 @@ def place(tmp_path_factory):
     try:
         metadata.version("componentize-py")
     except metadata.PackageNotFoundError:
-        pytest.skip("no builder of the interpreter: pip install componentize-py")
+        pytest.skip("cannot build the interpreter: pip install componentize-py")
     folder = tmp_path_factory.mktemp("guests")
     (folder / "bin").mkdir()
     ww = folder / "bin" / "ww"

@@ -14,7 +14,7 @@ from wetware.wasm.python.interpreter_files import SUFFIXES, read_parts
 RETURNS_7 = b'(module (func (export "run") (result i32) (i32.const 7)))'
 
 
-def test_portable_code_loads_in_an_ordinary_engine(tmp_path):
+def test_portable_compiled_code_loads_in_an_engine_with_default_settings(tmp_path):
     portable, ordinary = Engine(portable=True), Engine()
     compiled = portable.compile(wat_to_wasm(RETURNS_7))
     (tmp_path / "code").write_bytes(compiled.serialize())

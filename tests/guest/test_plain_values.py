@@ -12,11 +12,11 @@ np = pytest.importorskip("numpy")
 to_plain = runpy.run_path(str(Path(wetware.__file__).parent / "guest/plain_values.py"))["to_plain"]
 
 
-def test_scalars_arrays_and_times_become_plain():
+def test_numpy_scalars_arrays_and_datetimes_are_converted_to_plain_values():
     value = {np.int64(1): [np.True_, np.eye(2, dtype=int), np.datetime64("2025-01-02T03:04:05.000000006")]}
     assert repr(to_plain(value, 10)) == "{1: [True, [[1, 0], [0, 1]], '2025-01-02T03:04:05.000000006']}"
 
 
-def test_large_array_is_left_as_it_is():
+def test_array_above_the_size_limit_is_not_converted():
     array = np.zeros(11)
     assert to_plain(array, 10) is array

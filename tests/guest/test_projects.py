@@ -47,7 +47,7 @@ def python_guests():
     try:
         metadata.version("componentize-py")
     except metadata.PackageNotFoundError:
-        pytest.skip("no builder of the interpreter: pip install componentize-py")
+        pytest.skip("cannot build the interpreter: pip install componentize-py")
 
 
 def test_python_project_builds_runs_and_passes_its_tests(shell, tmp_path, python_guests):
@@ -95,7 +95,7 @@ def test_go_project_builds_runs_and_passes_its_tests(shell, tmp_path):
     project = tmp_path / "first"
     built = shell("ww", "build", cwd=project)
     if any(sign in built.stderr for sign in guests.OFFLINE):
-        pytest.skip("Go's module proxy is out of reach, and go-capnp is not in Go's cache")
+        pytest.skip("Go's module proxy is unreachable, and go-capnp is not in Go's cache")
     assert built.returncode == 0, built.stderr
     done = shell("ww", "run", "--grant", "executor", "first.wasm", "Ada", cwd=project)
     assert (done.returncode, done.stdout.splitlines()) == (

@@ -26,7 +26,7 @@ from wetware.wasm.python.guest_pip import ENVIRONMENT
 try:
     metadata.version("componentize-py")
 except metadata.PackageNotFoundError:
-    pytest.skip("no builder of the interpreter: pip install componentize-py", allow_module_level=True)
+    pytest.skip("cannot build the interpreter: pip install componentize-py", allow_module_level=True)
 
 # The first test builds and compiles the interpreter, which takes 30 seconds after each source change.
 pytestmark = pytest.mark.timeout(600)
@@ -40,11 +40,11 @@ def run(run_python):
 # --- a program and its environment ---
 
 
-async def test_a_file_runs(run):
+async def test_single_python_file_runs_and_prints_its_output(run):
     assert await run("print('hello')") == (Exited(0), "hello\n", "")
 
 
-async def test_arguments_environment_and_name_are_set(run):
+async def test_argv_environment_and_module_name_are_set(run):
     source = "import os, sys; print(sys.argv, dict(os.environ), __name__, __file__)"
     reason, said, _ = await run(source, "a b", "é", env={"N": "v"})
     assert reason == Exited(0)
@@ -214,7 +214,7 @@ async def test_randomness_differs_between_processes(run):
     assert not set(first) & set(second)
 
 
-async def test_build_marker_environment_matches_the_guest(run):
+async def test_dependency_marker_values_used_by_ww_build_match_the_guest(run):
     """`ww build` evaluates dependency markers against this environment."""
     source = """
         import json, os, platform, sys
@@ -450,7 +450,7 @@ def test_damaged_archives_are_refused():
 @pytest.mark.parametrize(
     "method", [zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA]
 )
-def test_archive_with_one_corrupt_byte_is_refused_or_unchanged(method):
+def test_archive_with_one_corrupt_byte_is_refused_or_unpacks_correctly(method):
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", method) as made:
         made.writestr("__main__.py", "".join(f"print({number * 7919 % 1000})\n" for number in range(100)))

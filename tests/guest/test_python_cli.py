@@ -11,7 +11,7 @@ import pytest
 try:
     metadata.version("componentize-py")
 except metadata.PackageNotFoundError:
-    pytest.skip("no builder of the interpreter: pip install componentize-py", allow_module_level=True)
+    pytest.skip("cannot build the interpreter: pip install componentize-py", allow_module_level=True)
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -50,13 +50,13 @@ def test_file_gets_its_arguments_and_sets_the_exit_code(app):
     assert done.stderr.endswith("to the other\n")  # a note about building the interpreter may precede it
 
 
-def test_a_folder_runs(tmp_path, app):
+def test_folder_with_a_main_file_runs(tmp_path, app):
     (tmp_path / "folder").mkdir()
     app.rename(tmp_path / "folder" / "__main__.py")
     assert ww_run(tmp_path / "folder", "0").stdout == "hello ['0']\n"
 
 
-def test_the_capability_store_is_granted():
+def test_cap_store_option_grants_the_capability_store():
     program = Path(__file__).parent.parent / "guests" / "py" / "services.py"
     assert "no capability store was granted" in ww_run(program, "none").stdout
     done = ww_run("--cap-store", "--grant", "executor", program, "store")

@@ -53,7 +53,7 @@ async def test_empty_session_grants_no_capabilities(node):
     assert lines == ["[False, False, False, 0, 'refused']"]
 
 
-async def test_a_guest_spawns_waits_links_and_kills(node):
+async def test_guest_can_spawn_wait_for_link_and_kill_children(node):
     reason, lines, errors = await run(node, "children", executor=True)
     assert lines == ["I am the child", "4 exited with code 4", "2"], errors
     assert isinstance(reason, Linked)
@@ -201,7 +201,7 @@ async def test_busy_guest_can_be_paused(node, monkeypatch, why):
     process.kill()
 
 
-async def test_a_guest_that_pauses_itself_is_not_suspended(node, monkeypatch):
+async def test_guest_that_handles_the_pause_event_is_not_forcibly_suspended(node, monkeypatch):
     monkeypatch.setattr(guest_connection, "PAUSE_GRACE_SECONDS", CAP)
     process = await node.spawn(PROGRAMS / "family.py", args=["worker"], stdout="capture")
     async with asyncio.timeout(CAP):

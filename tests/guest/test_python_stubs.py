@@ -16,7 +16,7 @@ IMPORTABLE = (
 ABSENT = "curses grp pwd resource syslog _posixsubprocess _uuid"
 
 
-async def test_stubs_import_and_absent_modules_do_not(run_python):
+async def test_stub_modules_can_be_imported_and_absent_modules_cannot(run_python):
     source = f"""
         import importlib.util
         for name in {IMPORTABLE.split()!r}:

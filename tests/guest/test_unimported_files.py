@@ -31,7 +31,7 @@ FILES = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"isolation": "process"}], ids=["in the node", "isolated"])
-async def test_a_program_runs_with_less_free_memory_than_its_files_take(options):
+async def test_unimported_bundled_files_do_not_count_against_the_memory_limit(options):
     async with Node(runners=1) as node:
         limits = Limits(memory=(await node.run("1")).memory + (8 << 20))
         process = await node.spawn(pack(FILES), limits=limits, stdout="capture", stderr="capture", **options)

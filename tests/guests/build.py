@@ -123,7 +123,7 @@ def go_module(directory):
         except BuildFailed as failed:
             if any(sign in str(failed) for sign in OFFLINE):
                 raise ToolchainMissing(
-                    "Go's module proxy is out of reach, and go-capnp is not in Go's cache"
+                    "Go's module proxy is unreachable, and go-capnp is not in Go's cache"
                 ) from None
             raise
     return target
@@ -134,7 +134,7 @@ def py_component(name):
     try:
         version = metadata.version("componentize-py")
     except metadata.PackageNotFoundError:
-        raise ToolchainMissing("no builder of Python components: pip install componentize-py") from None
+        raise ToolchainMissing("cannot build Python components: pip install componentize-py") from None
     source = HERE / "py" / f"{name}.py"
     wit = (HERE / "py" / "command.wit").read_text(), (HERE / "py" / "run.wit").read_text()
     target = _target(source, "componentize-py", version, *wit)

@@ -72,7 +72,7 @@ async def test_prestarted_interpreter_gets_the_settings_of_its_run(node):
     assert waiting[0].state == "ended"
 
 
-async def test_different_memory_limit_is_enforced(node):
+async def test_prestarted_interpreter_is_not_used_for_a_run_with_a_different_memory_limit(node):
     waiting = await warm_up(node)
     greedy = "len(bytes(100 << 20))"
     for _ in range(4):

@@ -154,7 +154,7 @@ async def test_invalid_or_reserved_meta_is_rejected(place):
         await place.start(meta=["big"])
 
 
-async def test_events_report_joins_and_wait_for_times_out(place):
+async def test_events_report_joins_and_waiting_for_too_many_nodes_times_out(place):
     first = await place.start()
     events = first.events()
     coming = asyncio.ensure_future(anext(events))

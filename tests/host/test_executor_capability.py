@@ -158,7 +158,7 @@ async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
     assert pid in await pids(view)
 
 
-async def test_numbered_exec_prepends_pid_ppid_and_cid(world):
+async def test_numbered_option_prepends_pid_ppid_and_cid_to_the_arguments(world):
     program = await world.node.load(PRINT_ARGS)
     process = world.executor.start(
         {"program": program, "name": "n", "args": ["x"], "stdout": "capture", "numbered": True}
@@ -190,7 +190,7 @@ async def test_bytecode_cache_supports_put_has_and_get(world):
     assert len((await cache.get(cid=other)).bytecode) == 0
 
 
-async def test_has_method_does_not_transfer_the_program(world, monkeypatch):
+async def test_checking_whether_a_program_is_cached_does_not_transfer_it(world, monkeypatch):
     cache = (await world.whole.bytecode_cache()).cache
     cid = (await cache.put(bytecode=bytes(1_000_000))).cid
     moved, send = [], MemoryLink.send
@@ -377,7 +377,7 @@ async def test_subtree_executor_reaches_only_its_root_and_descendants(world):
     assert [info.pid for info in world.node.ps()] == [stranger.pid]
 
 
-async def test_parent_outside_the_subtree_defaults_to_the_caller(world):
+async def test_parent_pid_outside_the_subtree_is_replaced_by_the_callers_pid(world):
     root, view = await world.root()
     stranger = await world.node.spawn(SLEEP)
     for ppid in (stranger.pid, 0, 1, 99999):
@@ -435,7 +435,7 @@ async def test_grant_to_a_guest_without_io_imports_is_refused(world):
 
 
 # --- guests' programs are compiled in a killable process ---
-async def test_guest_programs_compile_under_a_separate_allowance(world, c_program, monkeypatch):
+async def test_programs_from_guests_compile_under_the_untrusted_limits(world, c_program, monkeypatch):
     asked = []
 
     async def compile_(_self, _bytecode, _output, allowance, **_options):
@@ -452,7 +452,7 @@ async def test_guest_programs_compile_under_a_separate_allowance(world, c_progra
         assert asked.pop() is allowance
 
 
-async def test_node_options_set_the_compilation_allowance(c_program, monkeypatch):
+async def test_node_options_set_the_compilation_limits(c_program, monkeypatch):
     asked = []
 
     async def compile_(_self, _bytecode, _output, allowance, **_options):
@@ -486,7 +486,7 @@ async def test_abandoned_compilation_is_cancelled(world):
         assert not compiler._processes._idle
 
 
-async def test_promised_process_can_be_linked(world):
+async def test_process_can_be_linked_while_its_spawn_is_still_pending(world):
     """The link waits for the spawn, which has to compile first."""
     one = await spawn(world.whole, SLEEP)
     functions = b"".join(b"(func (result i32) (i32.const %d))" % i for i in range(500))
@@ -537,7 +537,7 @@ async def test_bytes_written_before_the_session_is_offered_are_kept(world, c_pro
     await claimed.wait()
 
 
-async def test_node_wide_executor_lists_all_processes_and_spawns_children_of_its_holder(world):
+async def test_node_wide_executor_sees_all_processes_and_its_holder_is_the_parent_of_spawns(world):
     stranger = await world.node.spawn(SLEEP)
     root = await world.node.spawn(SLEEP)
     view = world.over_the_wire(ExecutorFacade(world.guests, root, whole=True))

@@ -49,7 +49,7 @@ print([name for name in sys.modules if name.startswith("wetware.") and name.spli
 """
 
 
-def test_core_runs_processes_links_and_monitors_without_importing_a_feature(tmp_path):
+def test_core_spawns_links_and_monitors_processes_without_importing_any_feature(tmp_path):
     command = [sys.executable, "-c", CORE_ONLY, str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.stdout.splitlines() == ["[1, 1]", "['Killed', 'Linked']", "[]"], done.stderr
@@ -119,7 +119,7 @@ async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
     assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
 
 
-async def test_dialled_session_omits_the_peering_and_questions_capabilities(tmp_path):
+async def test_dialled_session_lacks_the_peering_approval_and_backup_capabilities(tmp_path):
     async with started(tmp_path) as (_, cluster, _):
         logged_in, introduced = (
             {extra.name for extra in cluster._sessions.make(cluster.me, Grant(everything=True), **how).extra}
@@ -129,7 +129,7 @@ async def test_dialled_session_omits_the_peering_and_questions_capabilities(tmp_
     assert logged_in - introduced == {"peering", "questions", "backup"}
 
 
-async def test_node_without_features_refuses_a_leashed_grant(tmp_path):
+async def test_node_with_features_disabled_refuses_a_grant_that_has_a_leash(tmp_path):
     policy = Policy.parse('[login]\npolicy = "allow"\ngrant = ["exec"]\n[login.leash.exec]\nmax_calls = 1')
     async with started(tmp_path, policy, features=False) as (node, cluster, _):
         with pytest.raises(LocalError, match="the leashes feature is disabled"):

@@ -27,7 +27,7 @@ async def dialler(cluster, *words, executor="all"):
     )
 
 
-async def test_a_guest_runs_itself_on_another_node(cluster):
+async def test_guest_can_spawn_its_own_program_on_another_node(cluster):
     """The program is sent by CID, and its output is returned."""
     guest = await dialler(cluster, "spawn")
     async with asyncio.timeout(WAIT_SECONDS):

@@ -100,7 +100,7 @@ async def test_calls_keep_their_order_and_work_after_the_giver_disconnects(clust
     assert box.names == ["0", "1", "2", "3"]
 
 
-async def test_object_of_a_program_is_handed_off(cluster):
+async def test_object_exported_by_a_program_still_works_after_the_giver_disconnects(cluster):
     program = await inbox(cluster, 0)
     async with passed(cluster, await program.process.capability()) as cap:
         pass
@@ -140,7 +140,7 @@ async def test_revoking_the_first_giver_revokes_a_chain_of_handoffs(tmp_path):
         assert not await works(last)
 
 
-async def test_nodes_that_pass_on_a_capability_leave_its_call_path(tmp_path):
+async def test_capability_passed_through_several_nodes_connects_directly_to_its_host(tmp_path):
     async with tenant_cluster(tmp_path, 4) as cluster:
         cap = Box()
         for giver, recipient in zip(cluster.clusters, cluster.clusters[1:], strict=False):
@@ -185,7 +185,7 @@ async def test_policy_leash_on_the_giver_still_counts_calls_after_a_handoff(tmp_
             await cap.set(id="3", cap=None)
 
 
-async def test_membrane_of_the_giver_stays_in_the_path(cluster):
+async def test_membrane_added_by_the_giver_can_still_revoke_the_passed_capability(cluster):
     await cluster.nodes[0].cap_store.set("thing", Box())
     membrane = Membrane()
     async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
@@ -196,7 +196,7 @@ async def test_membrane_of_the_giver_stays_in_the_path(cluster):
         assert not await works(cap)
 
 
-async def test_process_and_session_end_with_their_client(cluster):
+async def test_process_and_session_capabilities_are_not_handed_off_and_end_with_the_client(cluster):
     program = await inbox(cluster, 1)
     async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
         process = await host.spawn(SLEEPER)
@@ -229,7 +229,7 @@ def test_only_channels_and_exported_objects_are_transferable_among_built_in_clas
     assert allowed == {type(exported(print)).__module__, type(new_channel()).__module__}
 
 
-async def test_class_can_forbid_its_handoff(cluster):
+async def test_object_whose_class_forbids_handoff_is_proxied(cluster):
     class Private(Box):
         HANDOFF = False
 
@@ -240,7 +240,7 @@ async def test_class_can_forbid_its_handoff(cluster):
         await cap.get(id="")
 
 
-async def test_channel_is_handed_off_and_closes_when_the_recipient_is_lost(cluster):
+async def test_handed_off_channel_is_released_when_the_recipient_is_lost(cluster):
     released = []
 
     class Watched(type(new_channel())):
@@ -291,7 +291,7 @@ async def test_handoff_falls_back_if_the_recipient_cannot_reach_the_host(cluster
 
 
 @pytest.mark.parametrize("old", [False, True])
-async def test_introduce_uses_handoff_unless_a_node_is_old(cluster, old):
+async def test_introduction_uses_handoff_only_if_the_nodes_support_it(cluster, old):
     program = await inbox(cluster, 0)
     if old:
         cluster.clusters[0].peers.admitted = lambda *_: None
@@ -317,7 +317,7 @@ async def pass_through_dialled_sessions(cluster, entry):
 
 
 @pytest.mark.parametrize("entry", [0, 1, 2], ids=["host", "recipient", "third node"])
-async def test_revoking_an_account_revokes_what_it_passed_through_dialled_sessions(tmp_path, entry):
+async def test_revoking_an_account_revokes_capabilities_passed_through_its_dialled_sessions(tmp_path, entry):
     async with tenant_cluster(tmp_path, max(2, entry + 1), ada=ALL, bob=ALL) as cluster:
         cap = await pass_through_dialled_sessions(cluster, entry)
         result = (await cap.get(id="")).cap._as(CapStore)
@@ -352,7 +352,7 @@ async def test_dialled_session_keeps_the_identity_of_objects_that_return_to_thei
     assert vat.local(returned) is None
 
 
-async def test_purge_revokes_what_the_account_has_passed_on(tmp_path):
+async def test_purging_an_account_revokes_the_capabilities_that_it_passed_on(tmp_path):
     async with tenant_cluster(tmp_path, 2, ada=ALL, root=ALL) as cluster:
         async with passed(cluster, Box()) as handed_off:
             pass

@@ -27,7 +27,7 @@ def linked():
     return pairs
 
 
-def test_link_and_unlink_return_the_matching_actions():
+def test_coordinator_emits_the_expected_actions_for_link_and_unlink():
     pairs = LinkCoordinator()
     assert pairs.request("ab", 1, linked=True) == [CreateLink("ab", 1)]
     assert pairs.on_step_done("ab") == [CompleteRequest(1)]
@@ -91,7 +91,7 @@ def test_connection_loss_during_a_link_request_removes_the_link_state():
     assert len(pairs) == 0
 
 
-def test_process_exit_removes_the_pair():
+def test_process_exit_removes_the_link_state():
     pairs = linked()
     pairs.on_half_removed("ab")
     assert len(pairs) == 0
@@ -118,7 +118,7 @@ def test_cancelling_requests_still_completes_the_one_in_progress():
     assert pairs.request("ab", 4, linked=True) == [CompleteRequest(4)]
 
 
-def test_unexpected_completion_is_an_internal_error():
+def test_completing_a_step_that_was_never_started_is_an_internal_error():
     for pairs in (LinkCoordinator(), linked()):
         with pytest.raises(InternalError, match="no step is in progress"):
             pairs.on_step_done("ab")

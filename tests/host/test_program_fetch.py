@@ -107,7 +107,7 @@ async def _bounded():
         vats.clear()
 
 
-async def test_program_is_fetched_from_a_version_1_holder():
+async def test_program_is_fetched_from_a_node_with_protocol_version_1():
     kept = Kept()
     assert await Fetcher().fetch(NAME, client(kept)) == CONTENT
     assert kept.bytes == len(CONTENT)
@@ -223,7 +223,7 @@ async def test_hanging_holder_times_out():
         await fetcher.fetch(NAME, client(Kept(gate=asyncio.Event())))
 
 
-async def test_slow_drip_holder_times_out(monkeypatch):
+async def test_holder_that_sends_too_slowly_times_out(monkeypatch):
     """It answers each request in time, but would never finish."""
     monkeypatch.setattr("wetware.host.program_fetch.MIN_BYTES_PER_SECOND", 1 << 60)
 

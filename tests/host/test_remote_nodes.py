@@ -224,7 +224,7 @@ async def test_link_does_not_keep_a_process_alive(world):
     assert await one.monitor() == Linked(two.address, two.address)
 
 
-async def test_same_node_processes_held_remotely_are_linked_locally(world):
+async def test_link_requested_remotely_between_processes_of_one_node_is_a_local_link(world):
     far = await world.at[1].dial(world.members[0].me.binary)
     one, two = await world.at[0].spawn(SLEEP), await far.spawn(SLEEP)
     await one.link(two)
@@ -356,7 +356,7 @@ async def test_forged_process_address_is_rejected(world):
     assert (await two.info()).state in LIVING
 
 
-async def test_process_reference_lives_as_long_as_its_holder(world):
+async def test_process_reference_is_dropped_when_its_capability_is_released(world):
     one = await world.at[0].spawn(SLEEP, detached=True)
     reference = bytes((await one.capability.address()).reference)
     assert bytes((await one.capability.address()).reference) == reference
@@ -374,7 +374,7 @@ async def test_cross_node_link_outside_a_cluster_is_unimplemented():
                 await pair[0].link(pair[1])
 
 
-def test_foreign_process_formats_and_compares_by_id():
+def test_remote_process_name_prints_its_pid_but_compares_by_id():
     name = ForeignProcess("12D3", 5, 7)
     assert str(name) == "7@12D3"
     assert name == ForeignProcess("12D3", 5, 9)  # the pid is only for display
@@ -382,7 +382,7 @@ def test_foreign_process_formats_and_compares_by_id():
 
 
 # --- waits and monitors ---
-async def test_wait_through_an_intermediate_node_completes_once_when_that_node_is_lost(world):
+async def test_wait_through_an_intermediate_node_reports_the_loss_of_the_connection(world):
     far = await world.at[0].dial(world.members[1].me.binary)
     process = await far.spawn(SLEEP)
     waits = [asyncio.ensure_future(process.monitor()) for _ in range(10)]

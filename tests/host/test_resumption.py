@@ -131,7 +131,7 @@ async def test_only_the_original_peer_can_resume_a_capability(two):
     assert given(two.clusters[0].me) == 1
 
 
-async def test_a_raft_group_recovers(two):
+async def test_raft_group_keeps_committing_after_repeated_disconnections(two):
     places = {1: 0, 2: 1}
     members = {}
 

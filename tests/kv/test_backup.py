@@ -104,7 +104,7 @@ async def test_write_during_a_restore_is_not_destroyed(tmp_path):
         assert (await node.store.get("a")).value == b"1"
 
 
-async def test_damaged_files_are_refused(saved):
+async def test_damaged_backup_files_are_refused(saved):
     path = saved[0]
     good = path.read_bytes()
     for content, message in (

@@ -66,7 +66,7 @@ async def test_all_nodes_share_one_store(nodes):
     assert (await records.get("a")).value == b"1"
 
 
-async def test_two_nodes_are_a_voter_and_a_learner(nodes):
+async def test_two_node_cluster_has_one_voter_and_one_learner(nodes):
     one, two = await nodes.start("anna", "bert")
     await one.put("a", "1")
     await nodes.until(lambda: nodes.status("anna") and nodes.status("bert"))
@@ -108,7 +108,7 @@ async def test_lost_quorum_is_reported_until_a_voter_returns(nodes, monkeypatch)
     assert (await stores[2].get("a")).value == b"1"
 
 
-async def test_recovered_store_replaces_the_returning_old_majority(nodes):
+async def test_old_majority_that_returns_after_a_recovery_joins_the_recovered_store(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")

@@ -103,7 +103,7 @@ async def test_idle_engine_stops_probing_and_resumes_with_the_next_call(etcd, mo
     assert (await etcd.get(["a"]))[0] == []
 
 
-async def test_compaction_retains_recent_history_and_its_absence_is_reported(etcd, monkeypatch):
+async def test_compaction_keeps_recent_history_and_missing_compaction_is_reported(etcd, monkeypatch):
     monkeypatch.setattr("wetware.kv.etcd.compaction.WARN_AT_REVISIONS", 5)
     store, compactor = Store(StoreService(lambda: etcd).handle()), Compactor(etcd.keys, 3600)
     assert not await etcd.compactor.problem()

@@ -24,7 +24,7 @@ def test_hosts_get_the_default_port_and_passwords_may_have_brackets():
         "etcd://ada:secret@host?compact=1s",
     ],
 )
-def test_invalid_address_is_refused_without_its_password(text):
+def test_error_for_an_invalid_address_does_not_reveal_the_password(text):
     with pytest.raises(LocalError, match="invalid etcd address") as raised:
         EtcdAddress.parse(text)
     assert "secret" not in str(raised.value)

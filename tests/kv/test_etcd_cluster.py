@@ -39,7 +39,7 @@ class _Engine(EtcdEngine):
         return (await self.commit(Transaction(puts={key: value}, lease=lease))).revision
 
 
-async def test_reads_watches_and_leases_survive_each_frozen_member(tmp_path):
+async def test_reads_watches_and_leases_continue_when_any_one_member_freezes(tmp_path):
     async with asyncio.timeout(120), etcd_cluster(tmp_path) as etcd, engine_at(etcd.address()) as engine:
         lease = await engine.grant(Lease(30))
         since = await engine.put("held", lease=lease)

@@ -164,7 +164,7 @@ def test_a_lost_voter_is_replaced():
     assert group.voters == [1, 3, 4]
 
 
-def test_lost_voter_stays_without_a_replacement():
+def test_lost_voter_is_kept_if_no_node_can_replace_it():
     group = Group("anna", "bert", "cleo")
     group.settle()
     group.leave("bert", seconds=2 * LOST_AFTER_SECONDS)
@@ -172,7 +172,7 @@ def test_lost_voter_stays_without_a_replacement():
     assert group.voters == [1, 2, 3]
 
 
-def test_replaced_node_can_replace_another_voter():
+def test_replaced_voter_that_returns_can_replace_another_lost_voter():
     group = Group("anna", "bert", "cleo", "dora")
     group.settle()
     group.leave("bert", seconds=LOST_AFTER_SECONDS)

@@ -22,7 +22,7 @@ def test_pre_upgrade_voter_is_recognized_only_if_exactly_one_node_claims_its_id(
     assert select_inherited_voters({}, (), claims, {"anna"}) == {}
 
 
-def test_a_recorded_voter_keeps_its_member_id_until_it_is_granted_peering():
+def test_pre_upgrade_voter_is_tracked_until_it_gets_the_peering_grant():
     assert select_inherited_voters({2: "bert"}, (1, 2), {"impostor": 2}, set()) == {2: "bert"}
     assert select_inherited_voters({2: "bert"}, (), {"bert": 2}, {"bert"}) == {}
 
@@ -71,7 +71,7 @@ async def nodes(tmp_path):
 
 
 @pytest.mark.slow
-async def test_upgrade_keeps_a_voter_without_peering_and_reports_it(nodes, caplog):
+async def test_upgrade_keeps_and_reports_a_voter_that_lacks_the_peering_grant(nodes, caplog):
     keys = {name: ephemeral_key() for name in ("anna", "bert", "cleo")}
     for name, key in keys.items():
         await nodes.start(name, key=key)

@@ -63,7 +63,7 @@ class TestGuests:
     pytestmark = PYTHON_GUESTS
 
     @pytest.mark.slow
-    async def test_a_guest_takes_a_lock_after_the_host(self, tmp_path):
+    async def test_guest_gets_a_lock_with_a_higher_token_after_the_host_releases_it(self, tmp_path):
         async with Node(data=tmp_path) as node:
             async with node.store.lock("leader") as lock:
                 running = asyncio.ensure_future(node.run(GUEST, capabilities={"store": node.store}))

@@ -128,7 +128,7 @@ def test_cloned_node_found_through_a_stale_heartbeat_is_not_added_as_a_member(mo
 
 
 @pytest.mark.slow
-def test_removal_keeps_the_quorum(monkeypatch):
+def test_member_removal_is_refused_if_it_would_lose_the_quorum(monkeypatch):
     async def run(world):
         a, b, c = world.hosts
         await put(a, "first")
@@ -160,7 +160,7 @@ def test_random_operator_actions_survive_crashes_and_partitions(monkeypatch, see
 @pytest.mark.nightly
 @pytest.mark.parametrize("seed", range(2, 22))
 @pytest.mark.parametrize(("hosts", "voters"), [(3, 3), (4, 3), (7, 5)])
-def test_random_operator_actions_are_safe_with_spares_and_five_voters(monkeypatch, seed, hosts, voters):
+def test_random_operator_actions_are_safe_with_five_voters_and_spare_nodes(monkeypatch, seed, hosts, voters):
     simulate_operator(monkeypatch, seed, hosts, voters)
 
 
@@ -188,7 +188,7 @@ def simulate_operator(monkeypatch, seed, hosts, voters):
 
 
 @pytest.mark.slow
-def test_recovery_through_a_spare_uses_the_newest_replica(monkeypatch):
+def test_recovery_started_on_a_spare_node_uses_the_newest_replica(monkeypatch):
     async def run(world):
         await put(world.hosts[0], "first")
         await settle(world, 60, voters=5)

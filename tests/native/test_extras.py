@@ -115,7 +115,7 @@ def test_requirements_are_resolved_without_pip_only_if_the_extras_satisfy_them(
     assert (found and [path.name.split("-")[0] for path in found]) == expected
 
 
-def test_programs_get_compression_if_they_have_native_code_or_mention_it(installed, tmp_path):
+def test_compression_package_is_added_if_a_program_has_native_code_or_uses_compression(installed, tmp_path):
     assert program(tmp_path, ["early"]) == ["early"]
     assert program(tmp_path, ["early"], "import lzma") == ["early", "wetware_compression"]
     assert program(tmp_path, ["top"]) == ["fast", "top", "wetware_compression"]
@@ -126,7 +126,7 @@ def test_programs_get_compression_if_they_have_native_code_or_mention_it(install
     assert [is_mentioned(text) for text in ("open('a.tar.xz')", "xz_plane = bzz")] == [True, False]
 
 
-def test_without_the_extra_compression_is_refused_only_if_required(uninstalled, tmp_path):
+def test_missing_compression_package_is_an_error_only_if_explicitly_required(uninstalled, tmp_path):
     assert script_with_packages(b"import bz2", print) is None
     with pytest.raises(BundleError, match=r"not installed; wetware\[data\] has it.*make.py data data"):
         program(tmp_path, [COMPRESSION])
@@ -144,7 +144,7 @@ async def test_installing_an_extra_rebuilds_cached_programs(installed, monkeypat
     assert await program_with(["early"]) != before
 
 
-def test_packaged_bytecode_serves_only_the_same_source(installed):
+def test_packaged_bytecode_is_used_only_if_the_source_is_identical(installed):
     source = "é = 1".encode()
     (installed / "bytecode").mkdir()
     (installed / "bytecode/a.code").write_bytes(module_code.encode_packaged({source: b"code"}))

@@ -61,7 +61,7 @@ async def test_memory_grows_only_to_its_limit(command_node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_native_code_is_cached_separately(tmp_path):
+async def test_command_nodes_and_ordinary_nodes_cache_native_code_separately(tmp_path):
     for command in (False, True, False, True):
         async with Node(command=command, cache_dir=tmp_path / "cache") as node:
             assert await (await node.spawn((START % "").encode())).wait() == 0
@@ -77,7 +77,7 @@ async def test_isolated_component_runs(tmp_path):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(900)
-async def test_python_runs_and_resumes_sessions_on_unchecked_code(tmp_path, monkeypatch):
+async def test_command_node_runs_python_and_resumes_existing_sessions(tmp_path, monkeypatch):
     """Existing sessions still resume and save, alongside those of the faster interpreter."""
     monkeypatch.setattr("wetware.wasm.python.interpreters.RECOMPILE_DELAY_SECONDS", 3600)
     where = {"command": True, "cache_dir": tmp_path / "cache", "blob_dir": tmp_path / "blobs"}

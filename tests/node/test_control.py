@@ -229,7 +229,7 @@ async def test_rapid_pause_and_resume_leaves_the_process_controllable(node):
     assert await process.wait() == KILLED
 
 
-async def test_paused_processes_do_not_occupy_runners(node):
+async def test_paused_processes_do_not_occupy_runner_threads(node):
     crowd = [await node.spawn(SPIN) for _ in range(10)]
     for process in crowd:
         process.pause()

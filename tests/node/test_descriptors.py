@@ -145,7 +145,7 @@ async def test_accept_on_descriptor_3_reaches_the_session(run):
         assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
-async def test_reading_flags_before_accept_still_reaches_the_session(run):
+async def test_accept_reaches_the_session_after_the_descriptor_flags_were_read(run):
     """Go guests do this with descriptor 3."""
     for dirs in (False, True):
         steps = [stat_of(3), (0, "fd_fdstat_set_flags", 3, 0), (0, "sock_accept", 3, 0, 64)]

@@ -61,7 +61,7 @@ async def ended(node, body, **options):
     return await process.monitor(), await process.stdout.read()
 
 
-def test_rewrite_changes_only_write_calls_and_is_idempotent():
+def test_output_buffering_rewrite_is_idempotent_and_skips_modules_without_writes():
     before = writer("(call $lines (i32.const 9) (i32.const 1))")
     after = add_output_buffering(before)
     old, new = read_module(before), read_module(after)

@@ -250,7 +250,7 @@ async def test_deleting_while_listing_removes_all_entries(files, shared):
     assert not list(shared.iterdir())
 
 
-async def test_several_directories_are_kept_apart(files, tmp_path):
+async def test_each_granted_directory_has_its_own_files_and_permissions(files, tmp_path):
     for name in ("one", "two"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "file").write_text(name)
@@ -294,7 +294,7 @@ async def test_devices_are_refused(files):
         assert (code, said[:5]) == (1, "error")
 
 
-async def test_stdio_works_beside_directories(node, c_program, shared):
+async def test_stdio_works_when_directories_are_granted(node, c_program, shared):
     process = await node.spawn(
         c_program("cat"), stdin=b"through", dirs=[Dir(shared, "/data")], stdout="capture"
     )
@@ -330,7 +330,7 @@ async def test_open_descriptors_are_limited(files, shared):
 
 
 @pytest.mark.parametrize("descriptors", [0, 3, 4, 2**31, 2**40])
-async def test_any_descriptor_limit_is_handled(files, shared, descriptors):
+async def test_opening_a_file_succeeds_or_hits_the_descriptor_limit(files, shared, descriptors):
     reason, _ = await files(
         "read", "/data/file", dirs=[Dir(shared, "/data")], limits=Limits(descriptors=descriptors)
     )

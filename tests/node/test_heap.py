@@ -22,7 +22,7 @@ def resident():
 def libc():
     library = ctypes.CDLL(None)
     if not hasattr(library, "malloc_trim"):
-        pytest.skip("this allocator is not asked for it")
+        pytest.skip("the C library has no malloc_trim")
     library.malloc.restype = ctypes.c_void_p
     library.malloc.argtypes = [ctypes.c_size_t]
     library.free.argtypes = [ctypes.c_void_p]

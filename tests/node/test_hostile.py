@@ -211,7 +211,7 @@ async def test_renumbering_any_descriptors_returns_an_errno(node, tmp_path):
 # --- resource exhaustion ---
 
 
-async def test_random_get_over_the_whole_memory_is_contained(node):
+async def test_filling_the_whole_memory_with_random_bytes_does_not_harm_the_node(node):
     program = guest(
         """(drop (memory.grow (i32.const 200)))
         (call $proc_exit (call $random_get (i32.const 0) (i32.mul (memory.size) (i32.const 65536))))""",
@@ -365,7 +365,9 @@ async def test_memory64_guest_with_directories_is_contained(node, tmp_path):
         "(table (export {}) 1 funcref)",
     ],
 )
-async def test_exports_named_like_internal_counters_do_not_affect_the_reason(node, name, export, tmp_path):
+async def test_exports_named_like_internal_counters_do_not_change_the_exit_reason(
+    node, name, export, tmp_path
+):
     fields = export.format(f'"{name}"')
     grow = "(drop (memory.grow (i32.const 1)))"
     for dirs in ([], [Dir(tmp_path, "/data")]):

@@ -221,7 +221,7 @@ async def test_ended_processes_do_not_count_toward_the_process_limit():
         assert {await process.wait() for process in processes} == {0}
 
 
-async def test_spawn_waits_for_a_process_that_is_about_to_end(monkeypatch):
+async def test_spawn_at_the_process_limit_waits_for_a_process_that_is_about_to_end(monkeypatch):
     """The process may be queued, running, or between slices."""
     monkeypatch.setattr(Program, "observe_first_slice", lambda *_, **__: None)  # all start on a runner thread
     yielding = saying("x", "(drop (call $sched_yield))" * 50, "sched_yield")
@@ -246,7 +246,7 @@ async def test_node_process_limit_is_enforced():
 
 
 @IN_THE_NODE
-async def test_directory_access_counts_extra_memory_maps(node, tmp_path):
+async def test_reading_directories_is_charged_extra_memory_maps(node, tmp_path):
     before, counted = MEMORY_MAP_BUDGET.used, []
     for function, dirs in (("fd_readdir", []), ("fd_read", [Dir(tmp_path)]), ("fd_readdir", [Dir(tmp_path)])):
         process = await node.spawn(guest(SLEEP_BODY, "poll_oneoff", function), dirs=dirs)
@@ -319,7 +319,7 @@ def test_invalid_limit_value_is_rejected(name, value):
         Limits(**{name: value})
 
 
-async def test_first_limit_reached_is_the_reason(node):
+async def test_exit_reason_is_the_first_limit_reached(node):
     reasons = set()
     for _ in range(10):
         reason = await end_of(node, FLOODING, Limits(cpu=0.01, deadline=0.01, output=10**12))

@@ -111,7 +111,7 @@ async def spawned(node, **options):
     return Peer(node, await node.spawn(ECHO, raw=True, channel="stream", **options))
 
 
-async def test_quickly_replying_guest_runs_on_the_loop_thread(node):
+async def test_guest_that_replies_quickly_runs_on_the_event_loop_thread(node):
     peer = await spawned(node)
     async with asyncio.timeout(CAP):
         while peer.on_loop < 20:
@@ -120,7 +120,7 @@ async def test_quickly_replying_guest_runs_on_the_loop_thread(node):
     assert await peer.process.monitor() == Killed()
 
 
-async def test_guest_with_long_slices_is_kept_off_the_loop(node):
+async def test_guest_that_computes_for_long_is_kept_off_the_event_loop(node):
     peer = await spawned(node)
     program = peer.process.fiber.program
     while not peer.on_loop:
@@ -136,7 +136,7 @@ async def test_guest_with_long_slices_is_kept_off_the_loop(node):
     assert peer.on_loop == before
 
 
-async def test_guest_host_exchanges_skip_loop_iterations_without_starving_it(node):
+async def test_several_guest_host_round_trips_can_run_in_one_loop_iteration(node):
     process = await node.spawn(ECHO, raw=True, channel="stream")
     trips = 0
 
@@ -238,7 +238,7 @@ async def test_many_guests_on_the_loop_keep_it_responsive(node):
         await asyncio.gather(*tasks)
 
 
-async def test_only_eligible_processes_start_on_the_loop(node):
+async def test_only_short_running_processes_start_on_the_event_loop(node):
     loop_thread = node._parts[2]._scheduler.loop_thread
     program = SimpleNamespace(brief=True, first_ns=APART.tiny, reads_first=False)
     fiber = SimpleNamespace(program=program, suspended=False, has_files=False, store=0)

@@ -141,7 +141,7 @@ async def test_memory_is_released_on_every_exit_and_failed_start(node, tmp_path)
     assert node.info().memory == 0
 
 
-async def test_node_memory_limit_is_reported_to_waiters(node):
+async def test_wait_reports_an_exit_caused_by_the_node_memory_limit(node):
     process = await node.spawn(guest(SPREAD.format(200)))
     assert await process.wait() == 0xCFFFFFFF
     assert process.reason.exit_status == 125

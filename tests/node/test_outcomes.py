@@ -72,7 +72,7 @@ async def test_trap_is_reported_with_its_message(node, told):
     assert await end_of(node, trapping(told)) == Trapped(told)
 
 
-def test_later_signal_handler_does_not_intercept_traps():
+def test_signal_handler_installed_later_does_not_intercept_traps():
     """`faulthandler` prints a traceback and aborts, ignoring any earlier handler."""
     program = """
         import asyncio, faulthandler, sys
@@ -99,7 +99,7 @@ async def test_load_past_the_end_of_memory_traps(node):
     )
 
 
-async def test_start_function_traps_before_the_program_begins(node, wat_program):
+async def test_trap_in_the_wasm_start_function_is_reported(node, wat_program):
     assert await end_of(node, wat_program("trap_start")) == Trapped("unreachable instruction executed")
 
 

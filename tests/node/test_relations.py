@@ -148,7 +148,7 @@ async def test_info_describes_the_process(node):
 # --- waits and monitors ---
 
 
-async def test_every_wait_and_monitor_is_answered(node):
+async def test_all_waiters_and_monitors_are_notified_of_the_exit(node):
     process = await node.spawn(SLEEPING)
     waits = [asyncio.create_task(process.wait()) for _ in range(100)]
     watchers = [Watcher(process) for _ in range(100)]

@@ -37,7 +37,7 @@ def ended(process, seconds=40):
 
 @pytest.mark.parametrize("count", [1, 2, 3, 10])
 @pytest.mark.parametrize("name", ["interrupt", "interrupt_raising"])
-def test_interrupts_end_the_program(name, count):
+def test_repeated_sigint_ends_the_host_program_without_an_internal_error(name, count):
     seed = count * 7 + len(name)
     rng = random.Random(seed)
     process = start(name)
@@ -57,7 +57,7 @@ def test_interrupts_end_the_program(name, count):
 
 
 @pytest.mark.parametrize("name", ["alarm", "alarm_installed_late"])
-def test_raising_signal_handler_leaves_the_node_consistent(name):
+def test_exception_in_a_signal_handler_leaves_the_node_consistent(name):
     code, output, errors = ended(start(name))
     assert (code, output) == (0, "code 0 left 0\n"), errors
 

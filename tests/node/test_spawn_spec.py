@@ -70,7 +70,7 @@ async def test_a_directory_may_be_given_twice(node, tmp_path):
     assert await process.wait() == 0
 
 
-async def test_directories_of_a_node_may_be_strings(tmp_path):
+async def test_node_accepts_directory_paths_as_strings(tmp_path):
     async with Node(data=str(tmp_path / "data"), blob_dir=str(tmp_path / "blobs")) as node:
         await node.blobs.put(b"content")
     assert any((tmp_path / "blobs").iterdir())

@@ -303,7 +303,7 @@ async def test_dangling_symlink_is_written_through(node, tmp_path):
     assert (tmp_path / "target").read_bytes() == b"x"
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full device")
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full on this system")
 async def test_device_is_refused_as_output(node):
     with pytest.raises(LocalError, match=r"not a regular file"):
         await node.spawn(saying("x"), stdout=Path("/dev/full"))
@@ -312,7 +312,7 @@ async def test_device_is_refused_as_output(node):
 # --- stdin ---
 
 
-async def test_closed_and_bytes_stdin_and_null_stdout_work(node, c_program):
+async def test_stdin_can_be_closed_or_bytes_and_stdout_can_be_discarded(node, c_program):
     for stdin, expected in (("closed", b""), (b"", b""), (b"some bytes", b"some bytes")):
         process = await node.spawn(c_program("cat"), stdin=stdin, stdout="capture")
         assert await process.stdout.read() == expected

@@ -94,7 +94,7 @@ async def test_maximum_sleep_does_not_affect_other_timers(node, nanoseconds):
     assert await forever.wait() == 0xFFFFFFFF
 
 
-async def test_sleep_until_an_absolute_monotonic_time(node):
+async def test_guest_can_sleep_until_an_absolute_monotonic_time(node):
     """The clock's origin is per guest, so the guest sleeps until a time that it read plus an offset."""
     now = "(drop (call $clock_time_get (i32.const 1) (i64.const 0) (i32.const 2048)))"
     until = "(i64.add (i64.load (i32.const 2048)) (i64.const 5000000))"
@@ -109,7 +109,7 @@ async def test_absolute_time_in_the_past_returns_immediately(node):
     assert await code_of(node, program) == 7
 
 
-async def test_sleep_until_an_absolute_realtime(node):
+async def test_guest_can_sleep_until_an_absolute_wall_clock_time(node):
     soon = time.time_ns() + 20_000_000
     program = polling(
         clock_subscription(0, REALTIME, f"(i64.const {soon})", absolute=True), 1, FIRST_USERDATA
@@ -157,7 +157,7 @@ async def test_poll_of_stdin_times_out(node):
     assert await code_of(node, poll_stdin(5_000_000), stdin="pipe") == 7
 
 
-async def test_poll_of_stdin_reports_data_eof_and_closed(node):
+async def test_poll_of_stdin_returns_on_data_on_eof_and_if_stdin_is_closed(node):
     hour = 3600 * 10**9
     assert await code_of(node, poll_stdin(hour), stdin=b"x") == 8
     assert await code_of(node, poll_stdin(hour), stdin="closed") == 8

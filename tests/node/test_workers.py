@@ -182,7 +182,7 @@ async def test_unread_replies_to_a_worker_are_bounded():
 
 
 @pytest.mark.nightly  # compiles the interpreter
-async def test_isolated_python_uses_unchecked_code(tmp_path):
+async def test_isolated_python_works_after_background_recompilation(tmp_path):
     async with IsolatedNode(runners=1, cache_dir=tmp_path) as node:
         codes = node._parts[3].worker_codes
         source = "n = 0\nfor i in range(200_000): n += i\nn"

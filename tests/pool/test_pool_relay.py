@@ -56,7 +56,7 @@ async def talk(program, *requests, http=True):
     return read
 
 
-async def test_lost_request_gets_502():
+async def test_request_gets_502_if_the_backend_is_lost_before_responding():
     [told] = await talk(Program(), REQUEST)
     assert told.startswith(b"HTTP/1.1 502 Bad Gateway\r\n")
     assert told.endswith(b"which may have been processed: the node died\n")
@@ -72,7 +72,7 @@ async def test_partial_response_aborts_the_connection():
     assert (await talk(program, REQUEST, b""))[-1] is None  # a reset, not a clean EOF
 
 
-async def test_no_backend_gets_503(monkeypatch):
+async def test_request_gets_503_if_no_backend_is_available(monkeypatch):
     monkeypatch.setattr(relay, "CONNECT_SECONDS", 0.01)
 
     async def never():

@@ -399,7 +399,7 @@ def test_same_seed_replays_the_same_history():
     assert play(7, set()).trail == play(7, set()).trail
 
 
-def test_a_recorded_history_replays():
+def test_replaying_a_recorded_history_reproduces_the_process_table():
     """With all stimuli recorded, the transcript reproduces the same table."""
     for seed in range(300):
         history = History(seed, set(), recorded=100_000)

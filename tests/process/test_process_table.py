@@ -118,7 +118,7 @@ def test_a_process_without_links_or_watchers_allocates_no_collections():
     assert not hasattr(entry, "__dict__")
 
 
-def test_snapshot_queries_the_scheduler_only_for_alive_processes():
+def test_snapshot_queries_the_scheduler_only_for_live_processes():
     table = ProcessTable()
     alive, paused, ending = (spawn(table, now=float(n)) for n in range(3))
     starting = table.handle(Spawn(alive.pid, now=3.5, what="hers"))[0].entry
@@ -151,7 +151,7 @@ def test_snapshot_queries_the_scheduler_only_for_alive_processes():
     assert table.snapshot(root=table.init) == table.snapshot()
 
 
-def test_iteration_is_by_pid_even_after_the_pids_wrapped():
+def test_iteration_is_ordered_by_pid_even_after_pids_wrap_around():
     table = ProcessTable()
     table._next_pid = 2**32 - 1
     spawned = [spawn(table).pid for _ in range(3)]

@@ -17,5 +17,5 @@ def test_transcript_matches_recorded_output(path):
     assert now == path.read_text()
 
 
-def test_transcripts_are_found():
+def test_recorded_transcripts_exist():
     assert len(TRANSCRIPTS) >= 20

@@ -37,7 +37,7 @@ def test_new_term_clears_the_vote():
     assert node.raw.status().hard_state == HardState(2, 0, 0)
 
 
-def test_the_same_term_keeps_the_vote():
+def test_message_of_the_same_term_does_not_clear_the_vote():
     node = Node(storage=storage_with(term=2, vote=3))
     node.step(T.HEARTBEAT, 2, term=2)
     assert node.raw.status().hard_state == HardState(2, 3, 0)
@@ -82,7 +82,7 @@ def test_a_follower_campaigns_when_its_timeout_has_passed(drawn, timeout):
     assert (node.raw.role, node.raw.term) == (Role.CANDIDATE, 1)
 
 
-def test_timeouts_are_drawn_from_one_to_two_election_timeouts():
+def test_randomized_timeout_is_between_one_and_two_election_timeouts():
     dice, asked = random.Random(3), []
 
     def randbelow(n):
@@ -265,7 +265,7 @@ def test_a_learner_votes_when_asked():
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_leader_ignores_campaign():
+def test_leader_ignores_a_request_to_campaign():
     node = Node()
     node.lead()
     node.raw.campaign()
@@ -352,7 +352,7 @@ def test_a_vote_survives_a_restart():
     assert not again.sent(T.VOTE_RESP)[0].reject
 
 
-def test_vote_response_is_sent_with_the_ready_that_stores_it():
+def test_vote_response_is_in_the_same_ready_batch_that_persists_the_vote():
     node = Node()
     node.step(T.VOTE, 2, term=1)
     ready = node.raw.ready()
@@ -412,7 +412,7 @@ def test_pre_candidate_retries_after_another_timeout():
     assert len(node.sent(T.PRE_VOTE)) == 2
 
 
-def test_won_pre_vote_starts_the_election():
+def test_winning_the_pre_vote_starts_the_election():
     node = Node(pre_vote=True)
     node.raw.campaign()
     node.work()
@@ -425,7 +425,7 @@ def test_won_pre_vote_starts_the_election():
     assert node.raw.role is Role.LEADER
 
 
-def test_lost_pre_vote_returns_to_follower_in_the_same_term():
+def test_pre_candidate_that_loses_becomes_a_follower_in_the_same_term():
     node = Node(storage=storage_with(term=2), pre_vote=True)
     node.raw.campaign()
     node.work()
@@ -654,7 +654,7 @@ def test_forgetting_the_leader_keeps_term_and_timer():
     assert node.raw.role is Role.CANDIDATE
 
 
-def test_leader_ignores_forget_leader():
+def test_leader_ignores_a_request_to_forget_the_leader():
     node = Node()
     node.lead()
     node.raw.forget_leader()

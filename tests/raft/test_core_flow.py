@@ -141,7 +141,7 @@ def test_a_probed_follower_gets_one_append_until_it_answers():
     assert node.sent(T.APP) == []
 
 
-def test_acknowledged_follower_switches_to_replicate():
+def test_follower_enters_the_replicate_state_after_acknowledging_an_append():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -192,7 +192,7 @@ def test_window_is_also_limited_by_bytes():
     assert [message.index for message in node.sent(T.APP) if message.to == 2 and message.entries] == [3]
 
 
-def test_old_acknowledgements_free_nothing():
+def test_stale_acknowledgements_do_not_free_the_inflight_window():
     node = Node(max_inflight_messages=2)
     node.lead()
     node.acknowledge(2, 3)
@@ -205,7 +205,7 @@ def test_old_acknowledgements_free_nothing():
     assert node.progress(2).paused
 
 
-def test_heartbeat_response_sends_an_empty_append_through_a_full_window():
+def test_heartbeat_response_triggers_an_empty_append_even_if_the_window_is_full():
     """If all in-flight appends were lost, the response to this one reopens the window."""
     node = Node(max_inflight_messages=2)
     node.lead()
@@ -396,7 +396,7 @@ def test_paused_follower_learns_of_its_removal():
     assert [(len(message.entries), message.commit) for message in told] == [(1, node.log.last_index)]
 
 
-def test_transfer_target_is_unpaused():
+def test_leadership_transfer_resumes_replication_to_a_paused_target():
     node = holding(3, max_size_per_message=1)
     for _ in range(2):
         node.raw.propose(b"x")
@@ -422,7 +422,7 @@ def test_membership_change_unpauses_all_followers():
     assert not node.raw.paused_followers
 
 
-def test_only_a_leader_pauses_followers_and_only_in_its_term():
+def test_only_a_leader_can_pause_followers_and_a_new_term_resumes_them():
     node = Node()
     node.raw.pause_followers((2,))
     assert not node.raw.paused_followers

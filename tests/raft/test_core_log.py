@@ -31,7 +31,7 @@ def log_with(stored=(), unstable=(), *, compacted=0, max_applying_size=NO_LIMIT)
 # --- the whole log ----------------------------------------------------------------------------------------
 
 
-def test_term_covers_storage_and_tail_and_raises_outside():
+def test_term_lookup_covers_stored_and_unstable_entries_and_raises_out_of_range():
     log = log_with((1, 2, 3, 4), (5, 5), compacted=2)
     assert [log.term(i) for i in range(2, 7)] == [2, 3, 4, 5, 5]
     assert (log.first_index(), log.last_index, log.last_term()) == (3, 6, 5)
@@ -41,7 +41,7 @@ def test_term_covers_storage_and_tail_and_raises_outside():
         log.term(7)
 
 
-def test_match_requires_equal_index_and_term():
+def test_log_matches_only_if_both_index_and_term_are_equal():
     log = log_with((1, 2), (3,), compacted=1)
     assert [log.matches(i, i) for i in range(5)] == [False, True, True, True, False]
     assert not log.matches(2, 1)
@@ -51,7 +51,7 @@ def test_match_requires_equal_index_and_term():
     ("index", "term", "expected"),
     [(2, 4, True), (9, 2, False), (3, 3, True), (2, 3, False), (4, 3, True), (1, 4, True)],
 )
-def test_up_to_date_compares_term_then_index(index, term, expected):
+def test_up_to_date_check_compares_the_term_before_the_index(index, term, expected):
     assert log_with((1, 2), (3,)).is_up_to_date(index, term) is expected
 
 
@@ -88,7 +88,7 @@ def test_first_differing_entry_is_found(first, terms, position):
         (7, 9, (7, 0)),
     ],
 )
-def test_conflict_search_skips_terms(index, term, found):
+def test_conflict_search_skips_entries_with_a_higher_term(index, term, found):
     assert log_with((1, 2, 3, 4), (5, 5), compacted=2).find_conflict_by_term(index, term) == found
 
 
@@ -113,7 +113,7 @@ def test_conflict_search_matches_a_linear_search():
                 assert log.find_conflict_by_term(index, term) == (step, terms[step - 1] if step else 0)
 
 
-def test_slices_span_storage_and_tail():
+def test_slice_can_span_stored_and_unstable_entries():
     log = log_with((1, 2, 3, 4), (5, 6), compacted=1)
     size = ENTRY_OVERHEAD
 
@@ -137,12 +137,12 @@ def test_slices_span_storage_and_tail():
     assert [[entry.term for entry in page] for page in log.scan(2, 7, 2 * size)] == [[2, 3], [4, 5], [6]]
 
 
-def test_slices_within_storage_stay_within_storage():
+def test_slice_of_stored_entries_includes_no_unstable_entries():
     log = log_with((1, 2, 3, 4), (5,))
     assert [entry.term for entry in log.slice(2, 4, NO_LIMIT)] == [2, 3]
 
 
-def test_slice_truncated_in_storage_does_not_continue_in_the_tail():
+def test_slice_cut_short_by_the_size_limit_does_not_skip_to_unstable_entries():
     storage = storage_with((1,))
     storage.append([Entry(1, 2, data=b"x" * 1000)])
     log = Log(storage, NO_LIMIT)
@@ -172,7 +172,7 @@ def test_sizes_count_data_and_overhead():
     assert limit_size([], 0) == []
 
 
-def test_appending_replaces_the_tail_but_nothing_committed():
+def test_append_overwrites_uncommitted_entries_but_never_committed_ones():
     log = log_with((1, 2), (3,))
     log.append(entries(3, 4, 4))
     assert (log.last_index, log.last_term()) == (4, 4)
@@ -270,7 +270,7 @@ def test_nothing_is_delivered_while_a_snapshot_is_pending():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [6]
 
 
-def test_undelivered_entries_cannot_be_accepted():
+def test_accepting_entries_beyond_the_commit_index_is_an_internal_error():
     log = log_with((1, 1))
     log.commit_to(1)
     with pytest.raises(InternalError):
@@ -312,7 +312,7 @@ def state(unstable):
     return (unstable.offset, unstable.in_progress, [entry.term for entry in unstable.entries])
 
 
-def test_unstable_tail_reports_terms():
+def test_unstable_tail_returns_the_terms_of_its_entries_and_snapshot():
     unstable = tail(5, 1, 2, snapshot=Snapshot(4, 1, STATE))
     assert [unstable.term(i) for i in range(3, 8)] == [None, 1, 1, 2, None]
     assert tail(5).term(4) is None
@@ -362,14 +362,14 @@ def test_append_extends_or_truncates_the_tail(new, after):
     assert state(unstable) == after
 
 
-def test_replaced_in_progress_entries_are_delivered_again():
+def test_entries_overwritten_during_a_write_are_delivered_for_storage_again():
     unstable = tail(5, 1, 1, 1)
     unstable.accept()
     unstable.append(entries(6, 2))
     assert [entry.index for entry in unstable.next_entries()] == [6]
 
 
-def test_a_snapshot_replaces_the_tail():
+def test_restoring_a_snapshot_replaces_the_unstable_tail():
     unstable = tail(5, 1, 1, in_progress=7)
     unstable.restore(Snapshot(9, 3, STATE))
     assert state(unstable) == (10, 10, [])

@@ -42,7 +42,7 @@ def pending(node):
 
 
 @pytest.mark.parametrize("v1", [False, True])
-def test_a_node_that_starts_empty_joins(v1):
+def test_node_with_an_empty_log_joins_and_catches_up(v1):
     group = Group(1, nodes={2: joiner(2)})
     leader = group.elect(1)
     leader.raw.propose(b"before")
@@ -289,7 +289,7 @@ def test_without_validation_an_invalid_change_fails_when_applied():
     assert node.raw.conf_state == ConfState((1,))
 
 
-def test_v1_entry_holds_exactly_one_change():
+def test_v1_conf_change_entry_must_hold_exactly_one_change():
     from wetware.errors import LocalError
 
     node = Node()
@@ -315,7 +315,7 @@ def test_context_is_stored_with_the_change():
 # --- joint memberships (4.3) ------------------------------------------------------------------------------
 
 
-def test_joint_decision_needs_a_majority_of_both_configurations():
+def test_joint_consensus_commits_only_with_a_majority_of_both_configurations():
     node = Node(voters=(1, 2, 3))
     node.lead()
     node.acknowledge(2, 3)
@@ -364,7 +364,7 @@ def test_multiple_changes_use_joint_consensus_automatically():
     ]
 
 
-def test_a_new_leader_leaves_the_joint_membership_of_the_old_one():
+def test_new_leader_completes_a_joint_consensus_started_by_its_predecessor():
     node = Node()
     joint = ConfState((1, 2), (1, 2, 3), auto_leave=True)
     node = Node(storage=storage_with((1,), term=1, commit=1, conf_state=joint))
@@ -377,7 +377,7 @@ def test_a_new_leader_leaves_the_joint_membership_of_the_old_one():
     assert node.raw.conf_state == ConfState((1, 2))
 
 
-def test_a_joint_membership_is_left_once():
+def test_leaving_joint_consensus_is_proposed_only_once():
     node = Node(voters=(1, 2))
     node.lead(2)
     node.acknowledge(2)
@@ -392,7 +392,7 @@ def test_a_joint_membership_is_left_once():
     assert len(pending(node)) == 1
 
 
-def test_leaving_joint_waits_for_a_leadership_transfer():
+def test_leaving_joint_consensus_is_postponed_during_a_leadership_transfer():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)
@@ -501,7 +501,7 @@ def test_removed_leader_can_stay_but_refuses_proposals():
 # --- the initial state of new members ---
 
 
-def test_snapshot_without_the_newcomer_is_not_sent_to_it():
+def test_new_member_is_not_sent_a_snapshot_that_predates_its_addition():
     """The newcomer would ignore a snapshot that does not include it, and the leader would wait forever."""
     node = Node(1, storage=MemoryStorage(Snapshot.founding([1])))
     node.raw.campaign()

@@ -101,7 +101,7 @@ def test_arbitrary_bytes_decode_or_are_refused(data):
     assert change.encode() == data or not data
 
 
-def test_leave_joint_encodes_as_empty():
+def test_conf_change_that_leaves_joint_consensus_encodes_as_empty_bytes():
     assert ConfChange.leave_joint().encode() == b""
     assert ConfChange.decode(b"") == ConfChange()
     assert ConfChange.leave_joint(b"c").encode() != b""
@@ -269,7 +269,7 @@ def test_rejection_lowers_the_next_index_unless_it_is_stale(
     assert one.flow_paused is not (news and state is FlowState.PROBE)
 
 
-def test_new_progress_can_bump_the_commit_index():
+def test_commit_index_can_be_sent_to_a_newly_added_follower():
     assert progress(match=0, next_index=2).can_bump_commit(1)
 
 
@@ -310,7 +310,7 @@ def test_replicate_state_starts_after_the_match_index():
     assert (one.state, one.next, one.flow_paused) == (FlowState.REPLICATE, 4, False)
 
 
-def test_sending_entries_while_probing_pauses():
+def test_sending_entries_to_a_follower_in_the_probe_state_pauses_further_sends():
     one = progress()
     one.sent(0, 0, 7)
     assert (one.next, one.paused, one.sent_commit) == (5, False, 7)
@@ -353,7 +353,7 @@ def test_commit_index_is_sent_only_if_it_is_new_to_the_follower(commit, sent_com
     assert progress(next_index=next_index, sent_commit=sent_commit).can_bump_commit(commit) is can
 
 
-def test_status_is_a_copy():
+def test_progress_status_does_not_change_with_later_updates():
     one = progress(FlowState.REPLICATE)
     one.inflights.add(4, 1)
     status = one.status()

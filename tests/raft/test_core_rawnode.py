@@ -43,13 +43,13 @@ def is_empty(ready):
 # --- Ready and advance ------------------------------------------------------------------------------------
 
 
-def test_new_node_has_no_ready_pending():
+def test_new_node_has_no_pending_ready_batch():
     node = Node()
     assert not node.raw.has_ready()
     assert is_empty(node.raw.ready())
 
 
-def test_ready_must_be_followed_by_advance():
+def test_calling_ready_twice_without_advance_is_an_error():
     node = Node()
     node.raw.ready()
     with pytest.raises(LocalError, match=r"advance\(\)"):
@@ -58,12 +58,12 @@ def test_ready_must_be_followed_by_advance():
     node.raw.ready()
 
 
-def test_advance_must_follow_a_ready():
+def test_calling_advance_without_a_ready_batch_is_an_error():
     with pytest.raises(LocalError, match="no Ready"):
         Node().raw.advance()
 
 
-def test_has_ready_agrees_with_the_contents_of_ready():
+def test_has_ready_is_true_exactly_if_the_ready_batch_is_not_empty():
     """Checked on every node, at every step of a short history."""
     group = Group(1, 2, 3, seed=4)
     dice = random.Random(1)
@@ -105,14 +105,14 @@ def test_hard_state_is_reported_when_it_changes():
     assert (ready.hard_state, ready.must_sync) == (HardState(3, 3, 1), True)
 
 
-def test_ready_with_only_a_vote_must_be_synced():
+def test_ready_batch_with_only_a_vote_must_be_synced():
     node = Node(storage=storage_with(term=3))
     node.step(T.VOTE, 3)
     ready = node.handle()
     assert (ready.hard_state, ready.must_sync) == (HardState(3, 3, 0), True)
 
 
-def test_ready_with_only_entries_must_be_synced():
+def test_ready_batch_with_only_entries_must_be_synced():
     node = Node()
     node.lead()
     node.raw.propose(b"x")
@@ -134,7 +134,7 @@ def test_nothing_is_delivered_twice():
     assert is_empty(node.raw.ready())
 
 
-def test_changes_during_a_ready_appear_in_the_next():
+def test_changes_made_while_a_ready_batch_is_handled_appear_in_the_next_batch():
     node = Node(voters=(1,))
     node.raw.campaign()
     node.work()
@@ -162,7 +162,7 @@ def test_entries_are_applied_once_and_in_order():
         assert indexes == list(range(2, leader.log.last_index + 1))
 
 
-def test_follower_may_apply_entries_that_the_same_ready_stores():
+def test_follower_can_store_and_apply_an_entry_in_the_same_ready_batch():
     node = Node(storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1, 1), commit=1)
     ready = node.raw.ready()
@@ -379,7 +379,7 @@ def test_applied_entries_are_bounded_across_ready_batches():
     assert [entry.index for entry in second.entries] == [3, 4]
 
 
-def test_two_applies_may_be_in_flight_within_the_limit():
+def test_two_apply_batches_can_be_in_flight_within_the_size_limit():
     node = async_leader(voters=(1,), max_committed_size_per_ready=1000)
     work = []
     for i in range(2):
@@ -394,7 +394,7 @@ def test_two_applies_may_be_in_flight_within_the_limit():
     assert node.raw.applied == 3
 
 
-def test_unstored_committed_entries_do_not_pause_applying():
+def test_committed_entries_are_applied_in_turn_as_they_are_stored():
     node = async_leader()
     first, _, _ = parts(node.raw.ready())
     node.raw.propose(b"x")

@@ -93,7 +93,7 @@ def test_concurrent_reads_share_a_round():
     assert len(answer_heartbeats(node)) == 2, "what left already proves nothing for a later read"
 
 
-def test_next_heartbeat_recovers_a_lost_round():
+def test_next_heartbeat_confirms_a_read_whose_heartbeat_round_was_lost():
     node = established()
     node.raw.read_index(b"r")
     node.work()
@@ -143,7 +143,7 @@ def test_read_needs_responses_from_both_joint_configurations():
     assert len(node.read_states) == 1
 
 
-def test_a_new_leader_first_commits_an_entry_of_its_term():
+def test_new_leader_serves_reads_only_after_committing_an_entry_of_its_term():
     """Thesis 6.4: until then its commit index may be behind what its predecessors committed."""
     node = Node(storage=storage_with((1, 1), term=1, commit=1))
     node.lead()
@@ -336,7 +336,7 @@ def test_a_lease_is_counted_from_when_the_heartbeat_was_sent():
     assert node.handle().read_states == []
 
 
-def test_without_a_lease_the_read_falls_back_to_a_round():
+def test_read_without_a_lease_waits_for_a_heartbeat_round():
     node = established(**LEASE)
     node.raw.read_index(b"r")
     assert node.raft.read_states == []
@@ -372,7 +372,7 @@ def test_sending_a_timeout_now_message_ends_the_lease():
     assert len(node.raft.read_states) == 1, "a round still proves it"
 
 
-def test_transfer_keeps_the_lease_until_timeout_now():
+def test_lease_stays_valid_during_a_transfer_until_timeout_now_is_sent():
     node = established(**LEASE)
     node.raw.propose(b"x")
     node.raw.transfer_leader(2)
@@ -393,14 +393,14 @@ def test_lease_cannot_exceed_the_election_timeout():
         Config(id=1, read_mode=ReadMode.LEASE, check_quorum=False)
 
 
-def test_followers_under_a_lease_do_not_forget_their_leader():
+def test_with_lease_reads_a_follower_ignores_a_request_to_forget_its_leader():
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
     node.raw.forget_leader()
     assert node.raw.lead == 2
 
 
-def test_followers_under_a_lease_do_not_campaign_on_request():
+def test_with_lease_reads_a_follower_ignores_a_request_to_campaign():
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
     node.raw.campaign()
@@ -409,7 +409,7 @@ def test_followers_under_a_lease_do_not_campaign_on_request():
     assert node.raw.role is Role.CANDIDATE
 
 
-def test_restarted_node_under_a_lease_does_not_vote_for_an_election_timeout():
+def test_with_lease_reads_a_restarted_node_waits_one_election_timeout_before_voting():
     """It has forgotten its leader, whose lease may rely on it not voting."""
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
@@ -426,13 +426,13 @@ def test_restarted_node_under_a_lease_does_not_vote_for_an_election_timeout():
     assert not again.sent(T.VOTE_RESP)[-1].reject
 
 
-def test_a_new_node_under_a_lease_votes_at_once():
+def test_with_lease_reads_a_new_node_votes_immediately():
     node = Node(**LEASE)
     node.step(T.VOTE, 3, term=2)
     assert not node.sent(T.VOTE_RESP)[0].reject
 
 
-def test_restarted_node_without_a_lease_votes_immediately():
+def test_without_lease_reads_a_restarted_node_votes_immediately():
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -441,7 +441,7 @@ def test_restarted_node_without_a_lease_votes_immediately():
     assert not again.sent(T.VOTE_RESP)[0].reject
 
 
-def test_heartbeat_response_under_a_lease_waits_for_the_term_to_be_stored():
+def test_with_lease_reads_the_heartbeat_response_waits_until_the_term_is_stored():
     node = Node(**LEASE, async_storage_writes=True)
     node.step(T.HEARTBEAT, 2, term=3)
     ready = node.raw.ready()

@@ -41,7 +41,7 @@ def test_leader_commits_its_first_entry_only_after_storing_it():
     assert node.log.committed == 1
 
 
-def test_a_leader_does_not_count_itself_before_its_disk_has_the_entry():
+def test_leader_counts_toward_the_quorum_only_after_storing_the_entry():
     """Both followers make a majority without the leader; one of them does not."""
     node = Node()
     node.raw.campaign()
@@ -105,7 +105,7 @@ def test_leader_commits_on_a_majority_and_announces_it():
     assert [entry.index for entry in node.applied] == [1]
 
 
-def test_a_follower_commits_no_further_than_its_log_matches():
+def test_follower_commit_index_does_not_pass_its_last_matching_entry():
     node = Node(storage=storage_with((1, 1, 1), term=1))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1), commit=9)
     assert node.log.committed == 2
@@ -141,7 +141,7 @@ def test_commit_index_beyond_the_log_is_a_protocol_error():
     assert node.log.committed == 0
 
 
-def test_commitment_in_a_group_of_five_needs_three():
+def test_group_of_five_commits_only_with_three_members():
     group = Group(1, 2, 3, 4, 5)
     leader = group.elect(1)
     before = leader.log.committed
@@ -271,7 +271,7 @@ def test_rejection_hint_lets_the_leader_skip_whole_conflicting_terms(
     assert (probe.to, probe.index) == (2, next_probe)
 
 
-def test_rejection_without_a_term_hint_probes_at_the_hint_index():
+def test_rejection_without_a_term_hint_makes_the_leader_probe_at_the_hinted_index():
     node = Node(storage=storage_with((1, 1, 1, 1), term=1))
     node.lead()
     node.step(T.APP_RESP, 2, index=4, reject=True, reject_hint=2)
@@ -322,7 +322,7 @@ def test_leader_repairs_every_follower_log_in_raft_figure_7(terms):
 # --- acknowledgements and storage (3.8) -------------------------------------------------------------------
 
 
-def test_acknowledgement_is_sent_with_the_ready_that_stores_the_entries():
+def test_acknowledgement_is_in_the_same_ready_batch_that_persists_the_entries():
     node = Node(storage=storage_with((1,), term=1))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1))
     ready = node.raw.ready()
@@ -331,7 +331,7 @@ def test_acknowledgement_is_sent_with_the_ready_that_stores_the_entries():
     assert [(message.type, message.index) for message in ready.messages] == [(T.APP_RESP, 2)]
 
 
-def test_a_commit_index_alone_need_not_be_synced():
+def test_change_of_only_the_commit_index_needs_no_sync():
     node = Node(storage=storage_with((1, 1), term=1))
     node.step(T.HEARTBEAT, 2, commit=2)
     ready = node.raw.ready()
@@ -377,7 +377,7 @@ def test_network_messages_without_a_term_are_refused(kind):
 # --- proposals --------------------------------------------------------------------------------------------
 
 
-def test_a_proposal_of_many_entries_is_one_append():
+def test_proposal_with_several_entries_is_sent_as_one_append():
     node = Node()
     node.lead()
     node.acknowledge(2, 3)

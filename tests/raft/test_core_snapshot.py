@@ -100,7 +100,7 @@ def test_a_storage_without_any_snapshot_sends_none():
 # --- reports ----------------------------------------------------------------------------------------------
 
 
-def test_delivered_snapshot_resumes_probing_after_it():
+def test_probing_resumes_after_the_snapshot_index_once_the_snapshot_is_delivered():
     node = compacted(11)
     needs_snapshot(node)
     node.work()
@@ -114,7 +114,7 @@ def test_delivered_snapshot_resumes_probing_after_it():
     assert (append.index, len(append.entries)) == (11, 1)
 
 
-def test_failed_snapshot_resumes_probing_from_the_start():
+def test_probing_restarts_from_index_1_if_the_snapshot_fails():
     node = compacted(11)
     needs_snapshot(node)
     node.work()
@@ -153,7 +153,7 @@ def test_acknowledged_snapshot_starts_replication():
     assert (append.index, len(append.entries)) == (11, 4)
 
 
-def test_acknowledgement_within_the_log_ends_the_snapshot_state():
+def test_acknowledgement_of_a_retained_index_ends_the_snapshot_state():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -161,7 +161,7 @@ def test_acknowledgement_within_the_log_ends_the_snapshot_state():
     assert (node.progress(2).state, node.progress(2).match) == (FlowState.REPLICATE, 13)
 
 
-def test_acknowledgement_before_the_log_keeps_the_snapshot_state():
+def test_acknowledgement_of_a_compacted_index_keeps_the_snapshot_state():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -295,7 +295,7 @@ def test_a_node_restarts_from_its_snapshot():
     assert node.log.term(10) == 3
 
 
-def test_a_leader_serves_the_snapshot_that_it_has_not_stored_yet():
+def test_log_returns_a_received_snapshot_before_it_is_stored():
     node = Node(storage=storage_with(term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(11, 1, THREE, b"fresh"))
     assert node.log.snapshot().data == b"fresh"

@@ -44,7 +44,7 @@ def test_the_transferee_campaigns_at_once_and_without_pre_vote():
     assert {message.context for message in requests} == {b"transfer"}
 
 
-def test_transfer_vote_overrides_the_leader_lease():
+def test_vote_request_for_a_transfer_is_granted_despite_a_live_leader():
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()
@@ -77,7 +77,7 @@ def test_lagging_transferee_gets_entries_first():
     assert (message.to, message.term) == (3, 1)
 
 
-def test_old_acknowledgements_do_not_trigger_timeout_now():
+def test_stale_acknowledgements_do_not_trigger_the_timeout_now_message():
     node = behind()
     node.raw.transfer_leader(3)
     node.acknowledge(3, index=1)
@@ -85,7 +85,7 @@ def test_old_acknowledgements_do_not_trigger_timeout_now():
     assert node.sent(T.TIMEOUT_NOW) == []
 
 
-def test_a_probed_transferee_gets_its_entries_at_once():
+def test_transfer_target_in_the_probe_state_gets_its_entries_immediately():
     node = behind()
     node.raw.report_unreachable(3)
     node.raw.transfer_leader(3)
@@ -163,7 +163,7 @@ def test_transfer_to_a_learner_or_unknown_node_is_ignored():
     node.raw.propose(b"x")
 
 
-def test_learner_ignores_timeout_now():
+def test_learner_ignores_the_timeout_now_message():
     node = Node(4, learners=(4,))
     node.step(T.TIMEOUT_NOW, 2, term=1)
     assert (node.raw.role, node.raw.term) == (Role.FOLLOWER, 1)

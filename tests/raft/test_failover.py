@@ -44,7 +44,7 @@ def failover(seed, *, voters, thrifty):
     return time
 
 
-def test_thrifty_replication_does_not_delay_failover():
+def test_pausing_replication_to_slow_followers_does_not_delay_failover():
     """Lagging followers often campaign first and cannot win. A viable candidate must not wait for them."""
     times = [failover(seed, voters=5, thrifty=True) for seed in range(12)]
     assert mean(times) < 150

@@ -61,7 +61,7 @@ class Pair:
 
 @pytest.mark.parametrize("pre_vote", [True, False])
 @pytest.mark.parametrize("kind", [ChangeType.REMOVE, ChangeType.ADD_LEARNER])
-def test_remaining_voter_learns_the_commit_and_becomes_leader(kind, pre_vote):
+def test_last_voter_becomes_leader_even_if_it_missed_the_removal_of_the_other(kind, pre_vote):
     pair = Pair(pre_vote=pre_vote)
     one, two = pair.nodes[1], pair.nodes[2]
     one.campaign()

@@ -111,7 +111,7 @@ def test_failed_snapshot_write_changes_nothing(operation, error):
 
 
 @pytest.mark.parametrize("power", [True, False])
-def test_a_snapshot_whose_record_failed_keeps_its_file(power):
+def test_snapshot_file_is_kept_if_writing_its_log_record_fails(power):
     """The record may have reached the disk anyway, so the file that it names must exist unchanged."""
     recovered = set()
     for seed in range(30):

@@ -248,7 +248,7 @@ def test_a_restored_snapshot_replaces_the_log_and_its_files(fs):
         assert list(log.entries(201, 203, UNLIMITED)) == numbered(201, 202, 2)
 
 
-def test_commit_only_update_does_not_write():
+def test_updating_only_the_commit_index_does_not_write_to_disk():
     fs = SimulatedDisk(random.Random(0))
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 9))
@@ -339,7 +339,7 @@ def test_second_writer_is_refused(fs):
     opened(fs).close()
 
 
-def test_without_flock_the_newest_writer_wins(tmp_path, monkeypatch):
+def test_without_flock_a_new_writer_locks_out_the_previous_one(tmp_path, monkeypatch):
     monkeypatch.setattr("wetware.raft.log.files._FLOCK", False)
     old = opened(tmp_path)
     old.save(HardState(1, 1, 0), numbered(1, 3))
@@ -370,7 +370,7 @@ def test_a_killed_writer_leaves_no_lock(tmp_path):
         assert log.entries(1, 2, UNLIMITED)[0].data == b"one"
 
 
-def test_files_are_for_their_owner_only(tmp_path):
+def test_log_files_are_accessible_only_to_their_owner(tmp_path):
     directory = tmp_path / "made" / "log"
     with opened(directory) as log:
         log.save(snapshot=Snapshot.founding([1]))

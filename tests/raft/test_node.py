@@ -246,7 +246,7 @@ async def test_state_machine_exit_exception_fails_only_the_put(kind, waits):
             assert await node.get(b"a") == b"good"
 
 
-async def test_exit_during_snapshot_or_restore_fails_at_most_that_member():
+async def test_system_exit_in_snapshot_or_restore_affects_no_other_member():
     class Exits(ItemMap):
         def snapshot(self):
             raise SystemExit
@@ -315,7 +315,7 @@ async def test_state_machine_may_be_async():
         assert len(await group.nodes[4].items()) == 100
 
 
-async def test_slow_state_machine_does_not_cost_leadership():
+async def test_leader_with_a_slow_state_machine_keeps_its_leadership():
     gate = asyncio.Event()
 
     class Stuck(ItemMap):

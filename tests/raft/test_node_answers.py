@@ -54,7 +54,7 @@ def kinds(batch):
     return [message.type for message in decode_batch(bytes(batch), 2)]
 
 
-async def test_reply_is_piggybacked_on_the_response(group):
+async def test_raft_reply_is_piggybacked_on_the_rpc_response(group):
     node, peer = group
     assert kinds((await ask(node, takes=True)).answer) == [MessageType.PRE_VOTE_RESP]
     assert not peer.got

@@ -81,7 +81,7 @@ def test_every_truncation_and_bit_flip_is_refused_or_harmless():
 
 
 @pytest.mark.parametrize("sender", [0, 1, APPEND_THREAD, APPLY_THREAD])
-def test_message_from_the_local_or_a_storage_thread_id_is_refused(sender):
+def test_message_with_a_reserved_sender_id_is_refused(sender):
     with pytest.raises(ProtocolError, match="sender"):
         decode_batch(encode_batch([Message(MessageType.APP_RESP, to=1, from_=sender, term=1)]), 1)
     head = encode_snapshot_head(

@@ -64,7 +64,7 @@ def test_a_voter_campaigns_at_once_when_the_only_other_candidate_has_an_older_lo
     assert follower.campaigns
 
 
-def test_voter_campaigns_early_after_leader_silence_too():
+def test_voter_campaigns_early_if_the_leader_is_silent_and_the_candidate_cannot_win():
     follower = Follower()
     follower.node.tick(12)
     assert not follower.asked(2, index=4)

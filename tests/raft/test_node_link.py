@@ -86,7 +86,7 @@ class Way:
         await asyncio.gather(self.task, return_exceptions=True)
 
 
-async def test_disconnected_capability_from_the_lookup_counts_as_not_found(monkeypatch):
+async def test_lookup_that_returns_a_dead_capability_does_not_cause_a_busy_loop(monkeypatch):
     async with Way(monkeypatch, Port(dead=True)) as way:
         for _ in range(1000):  # each loop iteration could start a lookup
             way.post()

@@ -91,7 +91,7 @@ def test_duplicate_requests_share_one_change():
     assert (leader.steps, leader.told) == ([("ADD_LEARNER", 2)], [("a", None), ("b", None)])
 
 
-def test_opposite_request_overrides_the_earlier_one():
+def test_removal_request_cancels_a_pending_request_to_add_the_same_member():
     leader = Leader(1, 2, 3)
     leader.want("a", 4, Goal.VOTER)
     leader.step()
@@ -145,7 +145,7 @@ def test_timeout_removes_a_newcomer_but_not_an_existing_member():
     assert len(leader.queue) == 0
 
 
-def test_newcomer_requested_again_during_removal_stays():
+def test_new_member_is_kept_if_it_is_added_again_while_being_removed():
     leader = Leader(1)
     leader.want("a", 2, Goal.VOTER, deadline=1)
     leader.run()
@@ -189,12 +189,12 @@ def test_dead_members_are_removed_down_to_the_minimum_group_size(
     assert dead.tick(state, 1) == []
 
 
-def test_dead_members_stay_without_a_policy():
+def test_dead_members_are_kept_if_automatic_removal_is_off():
     dead = DeadMembers(after=0, min_voters=1)
     assert [dead.tick(ConfState((1, 2, 3)), 1) for _ in range(100)] == [[]] * 100
 
 
-def test_requester_is_notified_after_a_later_entry_is_applied():
+def test_membership_change_is_acknowledged_only_after_a_later_entry_is_applied():
     in_force = UnacknowledgedChanges()
     assert not in_force
     assert not in_force.needs_entry

@@ -138,7 +138,7 @@ def test_timed_out_command_is_not_applied_after_a_later_command():
     assert log.executed == [b"0", b"2"]
 
 
-def test_only_followers_repropose_after_a_delay():
+def test_follower_repeats_an_unapplied_proposal_with_backoff_but_a_leader_does_not():
     log = Log()
     log.proposals.put("a", b"1", 99)
     assert len(log.take(0)) == 1
@@ -194,7 +194,7 @@ def test_expired_session_is_replaced_when_retry_is_safe():
     assert answers(log.told) == {"b": b"ok 2", "c": b"ok 3"}
 
 
-def test_expired_session_after_a_retry_is_outcome_unknown():
+def test_retried_command_fails_with_outcome_unknown_if_its_session_expired():
     log = Log(max_sessions=1)
     log.proposals.put("a", b"1", 9)
     log.settle()
@@ -230,7 +230,7 @@ def test_pending_proposals_are_bounded():
     assert len(log.told) == 5
 
 
-def test_stop_fails_proposed_and_queued_commands_differently():
+def test_stop_fails_proposed_commands_as_outcome_unknown_and_queued_ones_as_stopped():
     log = Log()
     log.proposals.put("a", b"1", 9)
     log.apply(log.take())

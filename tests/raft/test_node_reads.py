@@ -11,7 +11,7 @@ def queue(**more):
     return ReadQueue(7, **({"max_waiting": 10, "ask_again_after": 1.0} | more))
 
 
-def test_reads_share_the_next_request_and_never_join_one_in_flight():
+def test_new_reads_are_batched_into_the_next_request_instead_of_one_in_flight():
     reads = queue()
     reads.enqueue("a", 9)
     reads.enqueue("b", 9)
@@ -60,7 +60,7 @@ def test_request_is_retried_with_a_new_context():
     assert reads.ready(9) == ["a"]
 
 
-def test_deadlines_apply_in_every_state():
+def test_read_times_out_whether_it_is_queued_requested_or_confirmed():
     reads = queue()
     reads.enqueue("confirmed", 1)
     reads.confirmed(reads.take(0), 100)

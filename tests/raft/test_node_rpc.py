@@ -114,7 +114,7 @@ async def test_go_implementation_interface_works(tmp_path):
         assert list((await raft.members()).ids) == [1]
 
 
-async def test_batches_return_together_and_cancellation_affects_only_one(tmp_path):
+async def test_send_calls_are_acknowledged_together_and_cancelling_one_leaves_the_others(tmp_path):
     async with site_of(tmp_path, 1, tick=5.0, window=8) as site:
         raft = await site.member(1)
         site.nodes[1]._acknowledge_batches()
@@ -164,7 +164,7 @@ async def test_five_members_join_concurrently_through_different_members(tmp_path
             assert await node.get(b"a") == b"1"
 
 
-async def test_undiscoverable_joiner_is_reached_by_its_capability(tmp_path):
+async def test_joining_member_that_lookup_cannot_find_is_reached_through_its_capability(tmp_path):
     async with site_of(tmp_path, 1) as site:
         hidden = tmp_path / "hidden"
         hidden.mkdir()

@@ -86,7 +86,7 @@ def test_slow_commit_resumes_all_followers_and_starts_a_new_latency_comparison()
     assert leader.node.raw.paused_followers == {3}
 
 
-def test_lateness_threshold_follows_typical_latency():
+def test_slow_commit_threshold_adapts_to_the_typical_latency():
     leader = Leader()
     leader.try_out(3)
     assert leader.thrifty.late == MIN_TIMEOUT_SECONDS
@@ -108,7 +108,7 @@ def test_faster_follower_is_selected_in_the_next_latency_comparison():
     assert leader.node.raw.paused_followers == {3}
 
 
-def test_time_as_a_follower_does_not_affect_the_threshold():
+def test_time_spent_as_a_follower_does_not_affect_the_slow_commit_threshold():
     leader = Leader()
     leader.node.raw.propose(b"x")
     leader.look()

@@ -43,7 +43,7 @@ class Desk:
         return self.writer.write(Job(self.happened, error))
 
 
-async def test_fast_disk_is_written_on_the_loop(monkeypatch):
+async def test_writes_to_a_fast_disk_run_on_the_event_loop(monkeypatch):
     desk = Desk(monkeypatch, quick=True)
     assert desk.write()
     assert (desk.happened, desk.writer.busy) == (["written by the loop"], False)

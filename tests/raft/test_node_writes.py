@@ -59,7 +59,7 @@ def test_queued_appends_merge_and_later_entries_win():
     assert (waiting.next(), waiting.bytes) == (None, 0)
 
 
-def test_earlier_index_replaces_all_queued_entries():
+def test_append_at_an_earlier_index_replaces_all_queued_entries():
     save = queue(append((1, 5), (1, 6)), append((2, 3))).next()
     assert places(save) == [(2, 3)]
 
@@ -128,7 +128,7 @@ def test_log_growth_triggers_a_snapshot_and_compaction():
     assert not log.is_snapshot_due(MEMBERS)
 
 
-def test_follower_gets_the_stored_snapshot_or_a_new_one():
+def test_stored_snapshot_is_reused_if_recent_and_recreated_otherwise():
     log = writes()
     fill(log, upto=10)
     assert log.recent_snapshot(MEMBERS) is None
@@ -146,7 +146,7 @@ def test_follower_gets_the_stored_snapshot_or_a_new_one():
     assert log.recent_snapshot(more) is None
 
 
-def test_local_snapshot_overtaken_by_the_leader_is_dropped():
+def test_local_snapshot_is_dropped_if_a_newer_one_arrives_from_the_leader():
     log = writes()
     fill(log, upto=10)
     log.recent_snapshot(ConfState((1, 2, 3, 4)))
@@ -220,7 +220,7 @@ def test_commit_index_update_is_deferred_until_the_next_write():
     assert (job.light, job.work.hard_state) == (False, HardState(2, 1, 9))
 
 
-def test_a_commit_index_never_runs_ahead_of_its_entries():
+def test_commit_index_is_never_written_before_its_entries():
     store = MemoryLog(Snapshot.founding((1, 2, 3)))
     log = LogWrites(store, Options(), lambda *_: None)
     log._queue._max_bytes = 10

@@ -154,7 +154,7 @@ def test_invalid_limits_are_refused(limits):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_replicas_agree_whether_they_applied_or_restored(seed):
+def test_replica_restored_from_snapshots_matches_one_that_applied_every_entry(seed):
     """One replica applies every entry. The other is repeatedly restored from its own snapshot."""
     rng = random.Random(seed)
     one, other = Replica(max_sessions=4, max_results=3), Replica(max_sessions=4, max_results=3)

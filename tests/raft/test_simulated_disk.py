@@ -96,7 +96,7 @@ def test_truncation_may_be_lost():
     assert {state[0][1] for state in outcomes(prepare)} >= {b"abcd", b"ab"}
 
 
-def test_kill_loses_only_open_handles():
+def test_killing_the_process_invalidates_handles_but_keeps_unsynced_data():
     fs = disk()
     file = written(fs, data=b"abc", sync=False, names=False)
     lock = fs.lock()
@@ -132,7 +132,7 @@ def test_full_disk_writes_what_fits():
     assert fs.contents("f") == b"abcd"
 
 
-def test_injected_fault_can_skip_operations():
+def test_injected_fault_can_be_delayed_by_a_number_of_operations():
     fs = disk()
     file = written(fs, data=b"abc")
     fs.fail("sync", errno.EIO, skip=1)

@@ -191,7 +191,7 @@ HANDLERS = {
 
 
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
-def test_own_traces_match(path):
+def test_project_specific_traces_match(path):
     hold(path, HANDLERS[path.stem.partition("_")[0]]())
 
 

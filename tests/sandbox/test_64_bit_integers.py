@@ -157,7 +157,7 @@ async def test_indices_and_sizes_beyond_32_bits_raise(node):
 
 @needs_data
 @pytest.mark.nightly
-async def test_only_scipy_and_sklearn_get_intp_indices(node):
+async def test_only_scipy_and_sklearn_get_32_bit_index_arrays(node):
     """Their Cython code rejects int64 arrays where it declares `intp_t`."""
     calls = "{str(x.dtype) for x in (np.argsort(a), *a.nonzero(), *np.unique(a, True, True, True)[1:])}"
     modules = ["scipy.stats", "sklearn", "scipy_tools", "pandas.core"]

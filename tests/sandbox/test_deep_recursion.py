@@ -23,7 +23,7 @@ def parse():
 """
 
 
-async def test_recursion_through_c_continues_on_further_segments_and_frees_them(node):
+async def test_deep_recursion_through_c_uses_extra_stack_segments_and_frees_them(node):
     async with node.interpreter() as python:
         await python.run(DESCEND)
         first = await python.run("descend(5000, lambda: 'bottom')")
@@ -37,7 +37,7 @@ async def test_recursion_through_c_continues_on_further_segments_and_frees_them(
         assert again.memory < endless.memory + 10 * MIB
 
 
-async def test_recursion_within_c_raises_on_the_last_segment_too(node):
+async def test_endless_c_recursion_raises_recursion_error_on_the_last_stack_segment(node):
     result = await node.run(f"{DESCEND}{ENDLESS_JSON}descend(7000, parse)")
     assert (result.value, result.reason) == ("too deep", Exited(0))
 
@@ -50,13 +50,13 @@ async def test_a_long_chain_of_containers_is_freed(node, link):
 
 
 @pytest.mark.slow
-async def test_recursion_in_a_function_without_a_frame_raises(node):
+async def test_recursion_in_a_c_function_without_a_stack_frame_raises_recursion_error(node):
     result = await node.run("kinds = ()\nfor _ in range(700_000): kinds = (kinds,)\nisinstance(1, kinds)")
     assert "RecursionError" in result.stderr
 
 
 @pytest.mark.parametrize("levels", [0, 3000], ids=["first stack", "segment"])
-async def test_an_overflow_that_cpython_does_not_check_traps(node, levels):
+async def test_stack_overflow_that_cpython_does_not_detect_causes_a_trap(node, levels):
     """The buffers fill the heap below the segment, where an overflow would otherwise go unnoticed."""
     source = f"""{DESCEND}
 nested = iter([1])

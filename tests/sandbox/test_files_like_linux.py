@@ -75,7 +75,7 @@ async def test_random_file_operations_match_linux(node, tmp_path, dirs, top, see
     assert not differences, "\n".join(differences)
 
 
-async def test_modes_in_a_granted_directory_stay_safe(node, tmp_path, dirs):
+async def test_chmod_in_a_granted_directory_cannot_set_unsafe_modes(node, tmp_path, dirs):
     tmp_path.chmod(0o700)
     source = """
 import os, tempfile
@@ -106,7 +106,7 @@ os.rename(tempfile.mkstemp(dir=".")[1], "private")
 
 
 @pytest.mark.parametrize(("name", "writable"), [("file", False), ("link", True), ("../outside", True)])
-async def test_chmod_cannot_leave_the_writable_directory(node, tmp_path, name, writable):
+async def test_chmod_is_refused_outside_a_writable_directory(node, tmp_path, name, writable):
     (tmp_path / "in").mkdir()
     files = tmp_path / "outside", tmp_path / "in/file"
     for file in files:
@@ -131,7 +131,7 @@ os.stat("out/run.sh").st_mode & 0o777
 
 
 @pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
-async def test_flock_excludes_other_processes_until_its_process_ends(node, tmp_path, dirs, isolation):
+async def test_flock_blocks_other_processes_until_the_holder_exits(node, tmp_path, dirs, isolation):
     take = (
         "import fcntl, os\nfile = open('/data/lock', 'w')\nfcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)\n"
     )
@@ -164,7 +164,7 @@ except OSError as error:
 
 
 @pytest.mark.parametrize("top", ["/tmp", "/data"])
-async def test_connections_of_one_process_lock_like_on_linux(node, tmp_path, dirs, top):
+async def test_sqlite_connections_in_one_process_lock_each_other_as_on_linux(node, tmp_path, dirs, top):
     source = """
 import sqlite3
 sqlite3.connect(path).executescript("create table t(x); insert into t values (1), (2), (3)")
@@ -241,7 +241,7 @@ async def test_transaction_of_an_ended_process_is_rolled_back(node, tmp_path, di
     assert (tmp_path / "a.db.lock").is_dir()
 
 
-async def test_lock_directory_of_an_earlier_sqlite_excludes_others_and_ends_with_it(
+async def test_old_style_sqlite_lock_directory_blocks_others_until_its_process_exits(
     node, tmp_path, dirs, database
 ):
     lock = "import os\nfile = open('/data/a.db', 'r+b')\nos.mkdir('/data/a.db.lock')"
@@ -258,7 +258,9 @@ async def test_lock_directory_of_an_earlier_sqlite_excludes_others_and_ends_with
 
 @pytest.mark.slow
 @pytest.mark.parametrize("isolation", ["shared", "process"])
-async def test_fork_keeps_modes_locks_and_pipes_and_closes_granted_databases(node, dirs, database, isolation):
+async def test_fork_keeps_file_modes_locks_and_pipes_but_closes_databases_in_granted_directories(
+    node, dirs, database, isolation
+):
     begin = f"""{CONNECT}
 import fcntl
 db.executescript("begin; insert into t values (4)")

@@ -153,7 +153,7 @@ page = urllib.request.urlopen("http://site.test/").read().decode()
             )
         assert result.value == [42, "hello", "typed", "value", ["word"], "mine"], result.stderr
 
-    async def test_module_that_keeps_a_stream_open_disables_the_image(self, node, wheels, caplog):
+    async def test_preimport_is_skipped_if_the_module_keeps_a_stream_open(self, node, wheels, caplog):
         make_wheel(wheels, "reads", files={"reads.py": "import sys\nfirst = sys.stdin.readline()"})
         result = await node.run(
             "import reads\n(reads.first, input())",

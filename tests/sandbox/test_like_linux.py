@@ -68,7 +68,7 @@ async def test_common_os_and_time_calls_return_plausible_values(node, source, va
         ("import sqlite3\nsqlite3.connect('').execute('create virtual table t using fts5(x)')", "full-text"),
     ],
 )
-async def test_hint_names_the_cause(node, source, hint):
+async def test_unsupported_operation_gets_a_hint_that_names_the_cause(node, source, hint):
     assert hint in (await node.run(source)).stderr.rpartition("hint:")[2]
 
 
@@ -110,7 +110,7 @@ def native_output(source, environment):
 
 
 @pytest.mark.slow
-async def test_session_saved_in_a_transaction_keeps_its_lock_and_forks_are_reseeded(tmp_path):
+async def test_forks_of_a_saved_session_keep_its_sqlite_lock_and_get_new_random_seeds(tmp_path):
     begin = (
         "import random, sqlite3\ndb = sqlite3.connect('a.db')\ndb.executescript('begin; create table t(x)')"
     )

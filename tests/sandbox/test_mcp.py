@@ -38,7 +38,7 @@ async def test_tool_runs_snippets_and_keeps_sessions_apart(node):
         assert answer["files"] == {"b": "text"}
 
 
-async def test_call_directly_after_a_cancelled_one_finds_the_session_intact(node):
+async def test_session_state_is_intact_immediately_after_a_cancelled_call(node):
     computing = asyncio.Event()
     async with Client(mcp_server.server(node, capabilities={"started": computing.set})) as client:
         await called(client, "x = 7", session="a")

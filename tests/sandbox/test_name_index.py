@@ -49,7 +49,7 @@ def test_a_session_stays_until_its_last_name_is_removed(store, session):
     assert kept.remove("bob") == cid
 
 
-def test_a_name_from_a_version_without_the_index_keeps_its_session(store, session):
+def test_name_saved_by_a_version_without_the_index_still_finds_its_session(store, session):
     kept, cid = SessionIndex(store), session(0)
     kept.put(cid, "ada")
     kept._path("fork").write_text(json.dumps({"name": "fork", "owner": "", "cid": str(cid)}))

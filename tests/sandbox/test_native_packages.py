@@ -90,7 +90,7 @@ async def test_exceptions_longjmp_and_weak_symbols_work_in_native_code(node, tmp
 
 
 @pytest.mark.nightly
-async def test_streams_are_linked_for_a_module_that_needs_them(node, tmp_path, python_extension):
+async def test_cpp_iostreams_are_linked_if_a_module_needs_them(node, tmp_path, python_extension):
     packages = throwing_wheel(tmp_path, python_extension("_throwing", "-DSTREAMS"))
     result = await node.run("import _throwing; _throwing.caught('streams')", packages=packages)
     assert result.value == "1.5 ff"

@@ -44,7 +44,7 @@ async def test_exit_code_and_output_match_python(node, source, stdout, code, las
     assert (result.stderr.splitlines() or [""])[-1] == last
 
 
-async def test_failing_repr_is_not_an_error(node):
+async def test_result_with_a_failing_repr_does_not_fail_the_run(node):
     result = await node.run("class Odd:\n    def __repr__(self): 1 / 0\nOdd()")
     assert result.ok
     assert "Odd" in result.value_repr

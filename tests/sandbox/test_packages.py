@@ -53,7 +53,7 @@ async def test_directory_without_wheels_is_an_error(tmp_path, wheels):
 class TestInside:
     pytestmark = PYTHON_GUESTS
 
-    async def test_directory_alone_installs_all_its_wheels(self, node, wheels):
+    async def test_wheel_directory_without_package_names_installs_all_its_wheels(self, node, wheels):
         assert (await node.run("import first\nfirst.value", packages=[wheels])).value == 2
 
     async def test_package_is_installed_with_its_dependencies(self, node, wheels):

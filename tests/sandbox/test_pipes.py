@@ -86,7 +86,7 @@ async def test_unread_bytes_count_as_memory(node):
     assert "No space left" in result.stderr or result.reason.kind == "limit"
 
 
-async def test_blocked_ends_let_other_threads_run(node):
+async def test_thread_blocked_on_a_pipe_lets_other_threads_run(node):
     source = f"""{PRELUDE}
 import threading
 

@@ -17,7 +17,7 @@ pytestmark = PYTHON_GUESTS
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
-async def test_source_runs_with_stdin_and_string_limits(node):
+async def test_source_runs_with_stdin_and_limits_given_as_strings(node):
     result = await node.run(
         "print(sum(map(int, input().split())))", stdin="1 2 3", limits=Limits(memory="64MiB", cpu="20s")
     )

@@ -21,7 +21,7 @@ async def servers():
             yield site, other
 
 
-async def test_host_adds_the_secret_only_for_its_host(node, servers, caplog):
+async def test_secret_header_is_sent_only_to_its_configured_host(node, servers, caplog):
     site, other = servers
     http = Http(
         *(f"site.test={site.at}", f"other.test={other.at}"),

@@ -89,7 +89,7 @@ async def test_exceeded_quotas_return_429_and_503(service, module, monkeypatch):
     assert (await service("key 2", {"source": "1"}))[0] == 503
 
 
-async def test_sessions_outlive_the_service(module, tmp_path):
+async def test_sessions_survive_a_restart_of_the_service(module, tmp_path):
     asked = {"source": "n = globals().get('n', 0) + 1; print(n)", "session": "a"}
     for number in range(1, 3):
         async with Node(blob_dir=tmp_path) as node:

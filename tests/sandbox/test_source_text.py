@@ -23,7 +23,7 @@ def test_existing_file_with_spaces_in_its_name_is_rejected(tmp_path):
 @pytest.mark.parametrize(
     "source", ["", "1 + 1", "import pkg.py", "'app.py'", "x = 1  # app.py", "x = 1\nx.py", "math.pi", "\0.py"]
 )
-def test_source_is_accepted(source):
+def test_real_source_code_is_not_mistaken_for_a_file_name(source):
     reject_file_name(source)
 
 

@@ -33,7 +33,7 @@ async def test_programs_print_what_cpython_prints(node, where):
         assert (name, result.reason, result.stderr, result.stdout) == (name, Exited(0), "", f"{printed}\n")
 
 
-async def test_to_thread_runs_in_place_until_the_program_sets_an_executor(node):
+async def test_asyncio_to_thread_runs_inline_unless_a_default_executor_is_set(node):
     source = """
 in_place = await asyncio.to_thread(threading.get_ident) == threading.get_ident()
 asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor())
@@ -245,7 +245,7 @@ first, second = (sqlite3.connect("a.db", timeout=60) for _ in range(2)); first.e
 
 
 @BOTH_WAYS
-async def test_saving_ends_idle_workers_and_refuses_other_threads(node, where):
+async def test_save_stops_idle_pool_threads_and_fails_if_other_threads_are_running(node, where):
     source = """
 from multiprocessing.pool import ThreadPool
 executor, pool, stop = ThreadPoolExecutor(2), ThreadPool(2), threading.Event()
@@ -262,7 +262,7 @@ use(); start(stop.wait, name="watcher")"""
         assert (await python.run("use()")).value == [1, 2, 3]
 
 
-async def test_function_with_a_thread_stays_until_only_idle_workers_are_left(node):
+async def test_durable_function_is_not_suspended_until_its_threads_are_idle(node):
     source = """
 from wetware.guest.functions import ask, begin, go_on
 stop, pool = threading.Event(), ThreadPoolExecutor()
@@ -310,7 +310,7 @@ print(mine, 1 <= len(started) <= 2)"""
     assert result.stderr.startswith("<snippet>:9: RuntimeWarning")
 
 
-async def test_process_pools_set_up_workers_as_on_linux(node):
+async def test_process_pool_initializers_run_as_on_linux(node):
     source = """
 import multiprocessing, signal
 from concurrent.futures import ProcessPoolExecutor

@@ -59,7 +59,7 @@ async def test_calls_and_requests_are_in_the_trace_of_their_run(spans):
     assert [each.status.is_ok for each in (request, refused)] == [True, False]
 
 
-async def test_request_is_a_client_span_that_fails_with_an_error_status(spans):
+async def test_http_error_status_marks_the_client_span_as_failed(spans):
     async with WebServer({}) as web:
         options = {"http": f"site.test={web.at}"}
         with traced_run(None, options):

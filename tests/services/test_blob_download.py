@@ -65,7 +65,7 @@ def test_holder_that_sends_corrupt_chunks_is_dropped_and_its_chunks_reassigned()
     assert sorted(left) == [1, 2, 3]  # chunks that it sent earlier are kept
 
 
-def test_repeatedly_failing_holder_is_given_up():
+def test_repeatedly_failing_holder_is_dropped():
     download = Download([SIZE] * 2, bytes(2))
     download.offer("a", None)
     for _ in range(MAX_CONSECUTIVE_FAILURES):
@@ -92,7 +92,7 @@ def test_slow_request_is_hedged_once():
     assert (download.left, download.received) == (0, 2 * SIZE)
 
 
-def test_failed_hedge_is_not_reissued_while_another_is_pending():
+def test_failed_hedged_request_is_not_retried_while_its_duplicate_is_pending():
     download = Download([SIZE], bytes(1))
     download.offer("slow", None)
     download.offer("quick", None)

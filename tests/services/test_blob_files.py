@@ -69,7 +69,7 @@ def test_non_unicode_file_name_is_rejected(data):
     try:
         (data / os.fsdecode(b"\xff")).write_bytes(b"")
     except OSError:
-        pytest.skip("this file system has no such names")
+        pytest.skip("this file system rejects names that are not UTF-8")
     with pytest.raises(LocalError, match="not valid Unicode"):
         scan(data)
 

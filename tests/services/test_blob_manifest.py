@@ -50,7 +50,7 @@ def test_escaping_or_conflicting_paths_are_rejected(paths):
         Manifest([a_file(path) for path in paths], directory=True)
 
 
-def test_similar_names_are_accepted():
+def test_paths_with_a_common_prefix_do_not_conflict():
     Manifest([a_file("a"), a_file("a-b"), a_file("a.b/c"), a_file("ab"), a_file("..a/b")], directory=True)
 
 

@@ -38,7 +38,7 @@ def start(fleet, name):
     return fleet.start("--data", str(fleet.folder / name))
 
 
-@pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="this system does not tell")
+@pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="memory usage is read from /proc")
 @pytest.mark.parametrize(
     "size", [128 << 20, pytest.param(5 << 30, marks=pytest.mark.nightly)], ids=["128M", "5G"]
 )

@@ -281,7 +281,7 @@ def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
     assert store.space.used() == used
 
 
-def test_changes_by_another_version_are_counted(store, tmp_path):
+def test_used_space_includes_files_written_by_another_version(store, tmp_path):
     """That version does not update the stored usage count."""
     cid = put(store, a_file(tmp_path, MANY))
     used = store.space.used()

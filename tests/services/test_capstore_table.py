@@ -195,7 +195,7 @@ def test_deletion_history_is_bounded():
     assert table.changes("", table.revision) == ([], table.revision)
 
 
-def test_forget_removes_the_entries_of_an_account():
+def test_forgetting_an_account_removes_its_entries():
     table, mine, theirs = Table(), quota(), quota()
     table.set("a", "x", mine)
     table.set("b", "x", theirs)

@@ -271,7 +271,7 @@ async def test_acknowledgement_piggybacks_on_the_next_receive(monkeypatch):
     assert len(told) < 5
 
 
-async def test_receive_works_with_a_server_that_implements_only_take(place):
+async def test_receive_works_with_an_older_server_that_has_only_the_take_method(place):
     """Such a membrane predates numbered deliveries."""
     channel = Channel.make(str, 1)
     await channel.send("a")
@@ -433,7 +433,7 @@ async def test_remote_selects_deliver_each_value_once(place):
     assert sorted(value for sends, value in got if not sends) == sent
 
 
-async def test_select_across_nodes_can_only_receive(place):
+async def test_select_across_nodes_supports_receiving_but_not_sending(place):
     """Values of cases that are not chosen keep their position."""
     hosts = [Channel.make(str, 50), Channel.make(str, 50)]
     ends = [place.over(channel)[1] for channel in hosts]
@@ -454,7 +454,7 @@ async def test_select_across_nodes_can_only_receive(place):
 
 
 # --- limits ---
-async def test_channels_bytes_and_waits_are_limited_per_account():
+async def test_channel_count_buffered_bytes_and_blocked_calls_are_limited_per_account():
     channels = NodeChannels()
     channels.quotas._of_account = {"channels": 2, BLOCKED_CALLS_QUOTA: 3, BYTES_QUOTA: 1000}
     vat, theirs = Vat(), Vat(channels.factory_for("somebody"))

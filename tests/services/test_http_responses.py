@@ -95,7 +95,7 @@ def test_head_response_has_no_body():
     assert (parser.complete, parser.persistent, body) == (True, False, b"")
 
 
-def test_eof_ends_only_a_response_without_framing():
+def test_eof_completes_a_response_only_if_it_has_no_declared_length():
     parser, body = read(b"HTTP/1.1 200 OK\r\n\r\nhel", b"lo", ended=True)
     assert (parser.complete, parser.persistent, body) == (True, False, b"hello")
     for cut in range(len(LENGTH)):
@@ -189,7 +189,7 @@ async def test_truncated_response_raises():
 
 
 @pytest.mark.parametrize("how", ["reset", "tls"])
-async def test_connection_reset_does_not_complete_an_unframed_response(how, tmp_path):
+async def test_connection_reset_fails_a_response_that_has_no_declared_length(how, tmp_path):
     """A response without a length is complete only if the server closes the connection cleanly."""
     serves, trusts = certificate(tmp_path, "site.test") if how == "tls" else (None, None)
 

@@ -82,7 +82,7 @@ def test_connection_headers_are_replaced():
     assert unpacks
 
 
-def test_content_length_follows_the_body():
+def test_content_length_header_is_derived_from_the_body():
     def length(asked):
         headers = dict(outgoing_headers(asked, ())[0])
         return headers.get("Content-Length"), headers.get("Transfer-Encoding")
@@ -185,7 +185,7 @@ def test_redirect_status_determines_method_and_body(method, status, becomes, kee
     assert ("X", "y") in following.headers
 
 
-def test_unfollowable_responses_are_not_redirected():
+def test_redirect_is_not_followed_without_a_location_or_a_resendable_body():
     asked = request("POST", streamed=True)
     assert redirect_request(asked, 200, "/b") is None
     assert redirect_request(asked, 304, "/b") is None

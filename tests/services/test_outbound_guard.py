@@ -239,7 +239,7 @@ async def test_pinned_address_skips_the_resolver():
     assert (outside.asked, outside.connected) == ([], [("127.0.0.1", 8080)])
 
 
-async def test_the_next_address_is_tried():
+async def test_next_address_is_tried_if_a_connection_is_refused():
     outside = Outside([PUBLIC6, PUBLIC, PUBLIC], [PUBLIC], [], refuse={PUBLIC6})
     route = allow("example.org").find("example.org", 443)
     assert await outside.dialer.open(route) == f"socket to {PUBLIC}"

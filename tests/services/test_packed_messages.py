@@ -8,7 +8,7 @@ from wetware.services.pubsub.packed_messages import PackedBatchError, pack_messa
 
 
 @given(st.lists(st.binary(max_size=40), max_size=30))
-def test_joined_messages_split_back(messages):
+def test_packed_messages_unpack_to_the_originals(messages):
     sizes, contents = pack_messages(messages)
     assert unpack_messages(sizes, contents, 30) == tuple(messages)
 

@@ -62,7 +62,7 @@ async def test_consumer_receives_published_messages(node):
     assert len(node.pubsub.topics) == 1
 
 
-async def test_handles_are_independent(node):
+async def test_releasing_one_topic_handle_does_not_affect_the_others(node):
     """Releasing the first of 32 handles affects no other, even with calls in flight."""
     router = node.router()
     first, *others = [(await router.join(name="news")).topic for _ in range(32)]
@@ -211,7 +211,7 @@ async def test_topics_and_subscriptions_are_limited_per_account(node):
         pass
 
 
-async def test_subscription_does_not_count_as_another_topic(node):
+async def test_subscribing_does_not_count_against_the_topic_quota(node):
     most = {"topics": 3, "subscriptions": 3, "waiting bytes": 999}
     node.pubsub.quotas = quota_module.AccountQuotas(dict.fromkeys(most, 9999), most)
     async with contextlib.AsyncExitStack() as stack:

@@ -53,7 +53,7 @@ async def test_a_channel_is_found_and_used_through_another_node(three):
     assert [value async for value in found] == []
 
 
-async def test_a_program_does_not_keep_itself_alive(tmp_path):
+async def test_program_that_holds_its_own_executor_still_ends_with_its_client(tmp_path):
     """The program holds its own executor, not the one that spawned it."""
     program = SLEEP.replace(b"(memory", FD_WRITE + b"(memory", 1)  # so that it can request its session
     async with asyncio.timeout(TIMEOUT_SECONDS), Node() as node, NodeFactory(tmp_path) as place:
@@ -66,7 +66,7 @@ async def test_a_program_does_not_keep_itself_alive(tmp_path):
         assert await process.monitor() == Killed()
 
 
-async def test_loss_of_the_other_node_fails_operations(three):
+async def test_pending_and_new_operations_fail_when_the_remote_node_is_lost(three):
     here, there, leave = three
     jobs = await Channel.make_at(there.session, str)
     await here.cap_store.set("jobs", jobs.capability)

@@ -42,7 +42,7 @@ def test_messages_are_read_in_order():
     assert woken == [True, True]
 
 
-def test_loss_is_reported_at_its_position():
+def test_lost_messages_are_reported_at_their_position_in_the_queue():
     box, _ = mailbox(2)
     put(box, b"1", b"2", b"3", b"4")
     assert read(box, 1) == (2, [b"3"])
@@ -56,7 +56,7 @@ def test_loss_is_reported_at_its_position():
     assert read(box) == (7, [b"7"])
 
 
-def test_batch_put_equals_individual_puts():
+def test_adding_a_batch_is_equivalent_to_adding_each_message():
     box, woken = mailbox(4)
     box.put_all([], 0)
     assert not woken
@@ -68,7 +68,7 @@ def test_batch_put_equals_individual_puts():
     assert box.dropped == 3
 
 
-def test_trailing_loss_is_reported():
+def test_loss_after_the_last_message_is_reported():
     box, woken = mailbox()
     box.record_lost(3)
     assert woken

@@ -116,7 +116,7 @@ async def test_read_works_after_write_fails(peer):
     assert len(writes) == 20
 
 
-async def test_pulls_are_answered_in_order(peer):
+async def test_concurrent_reads_are_answered_in_order(peer):
     connection = (await client(Tcp(peer.at)).connect()).connection
     _, writer = await peer.accepted.get()
     pulls = [connection.pull(limit=1) for _ in range(5)]

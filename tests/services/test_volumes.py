@@ -217,7 +217,7 @@ async def test_policy_grants_volumes_by_name(tmp_path):
         await there.spawn(SLEEP, dirs={"/data": there.volume("kept")})
 
 
-async def test_a_volume_belongs_to_one_node(world):
+async def test_second_node_cannot_use_the_same_volume_directory(world):
     second = await world.stack.enter_async_context(Node(runners=1))
     with pytest.raises(LocalError, match="another node already uses"):
         await world.place.start(second, volumes={"kept": world.kept})

@@ -27,7 +27,7 @@ def test_streamed_response_is_chunked():
     assert streamed.encode_chunk(b"x", last=True) == b"1\r\nx\r\n0\r\n\r\n"
 
 
-def test_http_10_response_is_not_chunked():
+def test_http_1_0_response_is_not_chunked():
     old = answer(old=True)
     assert b"chunked" not in old.encode_head(200, b"", b"", DATE, whole=False)
     assert old.encode_chunk(b"x", last=True) == b"x"
@@ -49,7 +49,7 @@ def test_bodyless_status_drops_the_body(status):
     assert b"length" not in content
 
 
-def test_node_controls_connection_headers():
+def test_connection_headers_of_the_application_are_replaced_by_the_node():
     closing = answer()
     content = closing.encode_head(
         200, b"Connection: close\r\nTransfer-Encoding: gzip\r\nx: y\r\n", b"a", DATE, whole=True
@@ -99,7 +99,7 @@ def test_body_must_match_content_length():
         streamed.encode_chunk(b"cde", last=False)
 
 
-def test_node_error_response_is_plain_text_and_closes():
+def test_error_response_from_the_node_is_plain_text_and_closes_the_connection():
     assert error_response(504, "the program takes too long", DATE) == (
         b"HTTP/1.1 504 Gateway Timeout\r\ncontent-type: text/plain; charset=utf-8\r\n"
         + DATE

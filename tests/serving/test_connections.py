@@ -53,7 +53,7 @@ def test_unknown_upgrade_is_served_as_plain_http(framing, body, cut):
     assert talk.transport.end is None
 
 
-def test_100_continue_is_sent_when_the_request_is_reached():
+def test_100_continue_is_sent_only_when_the_application_reads_the_body():
     talk = ScriptedConnection()
     expecting = POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n")
     talk.says(GET + expecting)
@@ -70,7 +70,7 @@ def test_100_continue_is_sent_when_the_request_is_reached():
     assert b"100" not in talk.heard
 
 
-def test_final_response_can_replace_100_continue():
+def test_application_can_respond_without_sending_100_continue():
     talk = ScriptedConnection()
     talk.says(POST.replace(b"\r\n\r\n", b"\r\nexpect: 100-continue\r\n\r\n"))
     talk.answer(b"no", 401)
@@ -116,7 +116,7 @@ def test_unknown_method_gets_501():
     assert status(talk.heard) == 501
 
 
-def test_chunked_http_10_request_closes_the_connection():
+def test_chunked_http_1_0_request_closes_the_connection():
     talk = ScriptedConnection()
     talk.says(CHUNKED.replace(b"HTTP/1.1", b"HTTP/1.0\r\nconnection: keep-alive") + b"0\r\n\r\n")
     talk.answer()

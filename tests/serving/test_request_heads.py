@@ -28,7 +28,7 @@ def test_request_line_and_headers_are_parsed():
         (b"https://[::1]:8/?", b"/", b"", b"[::1]:8"),
     ],
 )
-def test_target_forms_yield_path_query_and_host(url, path, query, host):
+def test_each_request_target_form_is_parsed_into_path_query_and_host(url, path, query, host):
     headers = [(b"accept", b"*/*"), HOST]
     _, *read_path_and_query, _, _, _ = read_head("GET", url, "1.1", headers)
     assert (*read_path_and_query, dict(headers)[b"host"]) == (path, query, host)
@@ -75,7 +75,7 @@ def test_invalid_headers_are_refused(status, headers):
     assert refused.value.status == status
 
 
-def test_http_10_needs_no_host_and_ignores_expect():
+def test_http_1_0_request_needs_no_host_header_and_its_expect_header_is_ignored():
     assert not read(b"/", (b"expect", b"100-continue"), hosts=(), version="1.0")[-1]
 
 

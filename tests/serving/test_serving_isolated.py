@@ -31,7 +31,7 @@ async def served(node, **spec):
     return process
 
 
-async def test_isolated_site_handles_requests_large_bodies_and_drain(node):
+async def test_isolated_site_serves_requests_and_large_bodies_and_drains_cleanly(node):
     process = await served(node)
     async with Client(process.site.address) as client:
         assert json.loads((await client.ask("/scope")).body)["state"] == {"started": True}

@@ -113,7 +113,7 @@ class TestInside:
         result = await node.run("await notes.get('a')", capabilities={"notes": Notes})
         assert result.stderr.endswith("KeyError: 'a'\n")
 
-    async def test_only_caller_errors_are_revealed_to_the_snippet(self, node, caplog):
+    async def test_snippet_sees_error_details_only_for_mistakes_in_its_own_call(self, node, caplog):
         def fail() -> None:
             raise OSError("the password is 1234")
 

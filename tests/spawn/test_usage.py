@@ -88,7 +88,7 @@ async def test_usage_is_complete_in_any_exit_order(node):
     await other.monitor()
 
 
-async def test_older_node_reports_missing_features():
+async def test_using_a_feature_that_an_older_node_lacks_raises_a_clear_error():
     async with Cluster() as cluster:
         there = (await cluster.client()).node
         there.session = Session.new(exec=there.executor)

@@ -54,7 +54,7 @@ def _unpack(target):
     suite, mirror = DEBIAN
     done = subprocess.run([*command, suite, target, mirror], capture_output=True, text=True, check=False)
     if done.returncode:
-        pytest.skip(f"Debian's packages for arm64 were not to be had: {done.stderr[-300:]}")
+        pytest.skip(f"cannot download Debian's arm64 packages: {done.stderr[-300:]}")
 
 
 def _install(target):

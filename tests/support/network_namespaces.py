@@ -28,7 +28,7 @@ def unavailable_reason():
         network = Network(name)
         network.close()
     except OSError as error:
-        return f"network namespaces cannot be made here: {error}"
+        return f"cannot create network namespaces: {error}"
     return ""
 
 

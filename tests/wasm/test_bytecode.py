@@ -41,7 +41,7 @@ def test_claimed_cid_is_verified():
     assert cache.count == 1
 
 
-def test_least_recently_used_is_evicted():
+def test_least_recently_used_program_is_evicted():
     cache = BytecodeCache(max_count=3)
     a, b, c = (cache.put(x) for x in (b"a", b"b", b"c"))
     cache.get(a)

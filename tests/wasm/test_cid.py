@@ -41,7 +41,7 @@ def test_base58_and_base32_round_trip(content):
     assert Cid.of(memoryview(content)) == cid
 
 
-def test_other_bytes_do_not_verify():
+def test_verifying_different_bytes_raises_a_mismatch_error():
     with pytest.raises(CidMismatchError, match="fetch them again"):
         Cid.of(b"hello").verify(b"hullo")
 

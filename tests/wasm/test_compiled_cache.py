@@ -50,7 +50,7 @@ def test_stored_entry_is_found(cache):
     assert CompiledCache(cache.directory).find(key()) == path  # another process, the same secret
 
 
-def test_every_input_changes_the_key():
+def test_cache_key_depends_on_every_input():
     names = {
         entry_key(b"a", engine="b", configuration="c", target="d"),
         entry_key(b"x", engine="b", configuration="c", target="d"),
@@ -103,7 +103,7 @@ def test_swapped_entry_is_refused(cache):
     assert cache.find(key(1)) is None
 
 
-def test_entry_with_another_secret_is_refused(cache, tmp_path):
+def test_entry_signed_with_another_secret_is_refused(cache, tmp_path):
     """The attacker knows everything but the secret."""
     other = CompiledCache(tmp_path / "other")
     foreign = other.store(key(), b"evil")
@@ -167,7 +167,7 @@ def test_externally_deleted_entry_is_a_cache_miss_without_a_warning(cache, caplo
     assert not caplog.text
 
 
-def test_least_recently_used_is_evicted(tmp_path):
+def test_least_recently_used_entry_is_evicted(tmp_path):
     size = 1000
     cache = CompiledCache(tmp_path / "cache", max_bytes=3 * (size + TRAILER))
     for n in range(3):
@@ -336,7 +336,7 @@ def test_a_file_in_the_place_of_the_directory_is_refused(tmp_path):
             CompiledCache(path)
 
 
-def test_cache_root_follows_environment_variables(monkeypatch, tmp_path):
+def test_cache_root_is_taken_from_environment_variables(monkeypatch, tmp_path):
     monkeypatch.setenv("WW_CACHE", str(tmp_path / "w"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "x"))
     monkeypatch.setenv("HOME", str(tmp_path / "h"))

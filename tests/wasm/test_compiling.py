@@ -194,7 +194,7 @@ async def test_compiler_exits_with_its_parent(output, tmp_path):
     await until(lambda: gone(child))
 
 
-async def test_child_is_reused_for_the_next_module(output, processes):
+async def test_compiler_process_is_reused_for_the_next_module(output, processes):
     first = await whose(output, processes)
     assert await run(output, "reverse", processes=processes) == b"edocetyb"
     with pytest.raises(InvalidModuleError):
@@ -207,7 +207,7 @@ async def test_child_is_reused_for_the_next_module(output, processes):
 
 
 @pytest.mark.parametrize("compiler", ["crash", "abort", "take_memory", "nothing", "leave"])
-async def test_failed_child_is_not_reused(output, processes, compiler):
+async def test_failed_compiler_process_is_not_reused(output, processes, compiler):
     first = await whose(output, processes)
     with pytest.raises((BrokenError, CompileLimitError)):
         await run(output, compiler, processes=processes, memory_bytes=4 << 30)
@@ -215,7 +215,7 @@ async def test_failed_child_is_not_reused(output, processes, compiler):
     assert await whose(output, processes) != first
 
 
-async def test_child_killed_while_idle_is_replaced(output, processes):
+async def test_compiler_process_killed_while_idle_is_replaced(output, processes):
     first = await whose(output, processes)
     os.kill(first, signal.SIGKILL)
     await until(lambda: gone(first))
@@ -223,14 +223,14 @@ async def test_child_killed_while_idle_is_replaced(output, processes):
     assert await whose(output, processes) != first
 
 
-async def test_idle_child_exits(output, processes, monkeypatch):
+async def test_idle_compiler_process_exits(output, processes, monkeypatch):
     monkeypatch.setattr(compiling, "IDLE_SECONDS", 0.01)
     first = await whose(output, processes)
     await until(lambda: gone(first))
     assert await whose(output, processes) != first
 
 
-async def test_child_is_not_reused_after_a_large_module(output, processes, monkeypatch):
+async def test_compiler_process_is_not_reused_after_a_large_module(output, processes, monkeypatch):
     """The child would otherwise keep the memory that it allocated."""
     monkeypatch.setattr(compiling, "MAX_REUSE_MODULE_BYTES", 10)
     first = await whose(output, processes)
@@ -247,7 +247,7 @@ async def test_limits_reset_for_each_module(output, processes):
     assert found == repr(tuple(hard)).encode()
 
 
-async def test_concurrency_is_limited_per_allowance(output, processes, tmp_path):
+async def test_each_set_of_compile_limits_has_its_own_concurrency_limit(output, processes, tmp_path):
     """When one allowance is exhausted, modules under another still compile."""
     started = [tmp_path / "one", tmp_path / "two"]
     tasks = [
@@ -266,7 +266,7 @@ async def test_concurrency_is_limited_per_allowance(output, processes, tmp_path)
     assert all(gone(int(path.read_text())) for path in started)
 
 
-async def test_child_does_not_import_from_the_current_directory(output, tmp_path, monkeypatch):
+async def test_compiler_process_does_not_import_from_the_current_directory(output, tmp_path, monkeypatch):
     """Running a program in an untrusted directory must not run that directory's Python code."""
     hostile = tmp_path / "hostile"
     (hostile / "wetware").mkdir(parents=True)

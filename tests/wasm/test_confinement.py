@@ -92,7 +92,7 @@ def test_no_file_can_be_opened_without_directories(tmp_path, port):
 
 @pytest.mark.parametrize("machine", ["x86_64", "aarch64"])
 @pytest.mark.parametrize("files", [False, True])
-def test_filter_jumps_stay_in_bounds(machine, files):
+def test_seccomp_filter_jumps_stay_in_bounds(machine, files):
     program = filter_program(machine, 1, files=files)
     code = [program[at : at + 8] for at in range(0, len(program), 8)]
     for place, instruction in enumerate(code):

@@ -203,7 +203,7 @@ def test_exclusive_creation_does_not_follow_a_dangling_link(tree):
         opened(tree, "link", CREATE | EXCLUSIVE, write=True)
 
 
-def test_restore_links_files_with_one_inode_only_if_their_content_is_equal(tree):
+def test_restore_recreates_hard_links_only_between_files_with_equal_content(tree):
     tree.restore(
         [SavedFile("a", 9, 0, b"same"), SavedFile("b", 9, 0, b"same"), SavedFile("c", 9, 0, b"differs")]
     )

@@ -68,7 +68,7 @@ def test_a_guest_is_signalled_until_it_has_read_its_stdin(pipe, watch):
     assert guest.signals == 1
 
 
-def test_watch_sleeps_only_while_the_guest_is_idle(pipe, watch, roused):
+def test_watcher_thread_sleeps_only_while_the_guest_is_idle(pipe, watch, roused):
     signals = SignalInterrupter(Guest(), watch, pipe[0])
     signals.begin()
     roused.clear()

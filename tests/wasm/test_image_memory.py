@@ -17,7 +17,7 @@ ROOM = 4 * PAGES * PAGE
 def pages():
     pages = DirtyPageScanner()
     if pages.find(0, PAGE) is None:
-        pytest.skip("this system does not tell which pages were written to")
+        pytest.skip("this system does not report dirty pages")
     return pages
 
 

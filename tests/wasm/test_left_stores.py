@@ -14,7 +14,7 @@ def deleted(monkeypatch):
     return stores
 
 
-def test_store_deletion_is_deferred_and_bounded(deleted):
+def test_wasmtime_store_deletion_is_deferred_up_to_a_limit(deleted):
     engine = Engine()
     other = engine.with_memories(ImageMemories())
     for number in range(MAX_DEFERRED_STORES):

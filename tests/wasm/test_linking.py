@@ -63,7 +63,7 @@ def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted
     compiles(found)
 
 
-def test_start_function_no_longer_clears_memory():
+def test_linking_removes_memory_zeroing_from_the_start_function_of_a_library():
     """A library's start function still sets its addresses, but does not clear variables."""
     text = f"""{BASES} {MEMORY} (global $own (mut i32) (i32.const 0)) (start $start) (func $start
       (global.set $own (i32.add (global.get 0) (i32.const 8)))
@@ -81,7 +81,7 @@ def test_start_function_no_longer_clears_memory():
 
 
 @pytest.mark.parametrize("lowered", ["(i32.sub {} (local.get 0))", "(i32.add {} (i32.const -4000))"])
-def test_library_traps_before_its_stack_passes_the_floor(lowered):
+def test_library_traps_before_it_overflows_its_stack(lowered):
     """The library's own globals keep their values, although the floor takes the index of one."""
     found = library(f"""(import "env" "memory" (memory 1)) (import "env" "__stack_pointer" (global (mut i32)))
       (global $first (mut i32) (i32.const 10)) (global $second i32 (i32.const 7)) (export "first" (global 1))
@@ -180,7 +180,7 @@ def test_corrupted_library_raises_a_library_error():
     assert refused > len(whole)
 
 
-def test_separate_units_can_share_tags_and_constants():
+def test_separately_compiled_modules_can_share_tags_and_constants():
     code = "(i32.store (i32.const 0) (i32.const 1)) " * 6000
     text = f"""(component
       (core module $places (memory 1) (func {code})
@@ -196,7 +196,7 @@ def test_separate_units_can_share_tags_and_constants():
     engine.close()
 
 
-def test_only_large_modules_become_separate_units():
+def test_only_large_modules_are_compiled_separately():
     """A module of addresses differs per program. A code module is shared, so it is extracted."""
     places = " ".join(
         f'(global (export "place {number:030}") i32 (i32.const {number}))' for number in range(900)

@@ -75,7 +75,7 @@ def test_mutated_modules_parse_or_are_refused(seed):
 
 
 @pytest.mark.nightly
-def test_long_mutation_run_parses_or_refuses():
+def test_many_mutated_modules_parse_or_are_refused():
     random_ = random.Random(99)
     for _ in range(100_000):
         read(mutate(random_, random_.choice(CORPUS)))
@@ -118,7 +118,7 @@ def test_scan_for_grow_instructions_tolerates_mutated_code(seed):
             continue
 
 
-def test_mutation_accepted_by_the_engine_parses_identically():
+def test_parser_agrees_with_wasmtime_on_mutated_modules_that_it_accepts():
     """We accept every mutation that the engine accepts, with the same imports and exports."""
     config = wasmtime.Config()
     config.wasm_gc = config.wasm_function_references = config.wasm_exceptions = True

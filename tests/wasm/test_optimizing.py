@@ -32,7 +32,7 @@ def tool(tmp_path, monkeypatch):
     return make
 
 
-def test_the_largest_module_is_replaced(tool, tmp_path):
+def test_optimizer_replaces_only_the_largest_module_of_a_component(tool, tmp_path):
     (tmp_path / "made").write_bytes(SMALL)
     tool(f'for last; do :; done; cp {tmp_path}/made "$last"')
     assert modules(optimize(component(SMALL, LARGE, SMALL))) == [SMALL, SMALL, SMALL]

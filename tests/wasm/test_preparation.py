@@ -103,7 +103,7 @@ def read(text):
     return read_module(wat_to_wasm(text.encode()))
 
 
-def test_only_modules_that_need_it_are_rewritten():
+def test_module_without_a_start_function_or_buffered_writes_is_not_rewritten():
     for text in ('(module (func (export "_start")))', f'(module {WRITE} {MEMORY} (func (export "_start")))'):
         plain = wat_to_wasm(text.encode())
         assert prepare(plain) is plain

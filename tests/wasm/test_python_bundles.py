@@ -374,7 +374,7 @@ def test_optional_native_speedups_are_omitted(accelerated):
     assert build(accelerated).content == built.content
 
 
-def test_hash_pin_on_a_stripped_package_is_refused(accelerated):
+def test_hash_pin_is_refused_for_a_package_whose_native_code_is_removed(accelerated):
     (accelerated / "requirements.txt").write_text(f"markupsafe==3.0 --hash=sha256:{'0' * 64}\n")
     with pytest.raises(
         BundleError,

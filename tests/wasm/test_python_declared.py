@@ -48,7 +48,7 @@ def test_poetry_versions_convert_to_requirements(said, read):
     assert requirements_of({"python": "^3.11", "six": said}) == (read,)
 
 
-def test_poetry_only_constructs_are_converted_or_rejected():
+def test_poetry_specific_syntax_is_converted_or_rejected():
     assert requirements_of({"six": {"version": "1", "optional": True}}) == ()
     assert requirements_of({"six": [{"version": "1"}, "2"]}) == ("six==1", "six==2")
     for said in ("^1 || ^2", "latest", 5):
@@ -90,7 +90,7 @@ def test_requirements_file_options_are_not_packages(project):
         project("-e .\n", "requirements.txt")
 
 
-def test_nearly_valid_script_metadata_is_read_or_reported(tmp_path):
+def test_script_metadata_with_odd_spacing_is_read_and_an_unclosed_block_is_reported(tmp_path):
     script = tmp_path / "a.py"
     for head in (
         "#/// script\n#dependencies = ['six']\n#///",

@@ -12,7 +12,7 @@ from wetware.wasm.wasi import abi
 from wetware.wasm.wasi2.quick_stat import QuickStat
 
 pytestmark = pytest.mark.skipif(
-    sys.platform != "linux" or platform.machine() not in {"x86_64", "aarch64"}, reason="asks Linux"
+    sys.platform != "linux" or platform.machine() not in {"x86_64", "aarch64"}, reason="Linux only"
 )
 
 
@@ -66,7 +66,7 @@ def test_nofollow_returns_the_link_itself(inside):
     assert inside.find(1, "file", follow=True) is None
 
 
-def test_following_a_link_is_recorded(inside):
+def test_lookup_records_whether_it_followed_a_symlink(inside):
     for path, follow, followed in (("link", True, True), ("file", True, False), ("link", False, False)):
         assert inside.find(0, path, follow=follow)
         assert inside.followed is followed

@@ -120,7 +120,7 @@ def test_all_problems_are_reported(text):
             raise problem
 
 
-def test_requirements_are_sorted_and_complete():
+def test_module_requirements_list_all_imports_in_sorted_order():
     info = read_module(
         wasmtime.wat2wasm(
             f"""(module (import "{MODULE}" "random_get" (func (param i32 i32) (result i32)))

@@ -41,7 +41,7 @@ def test_handler_is_deferred_until_the_mask_is_released(handler):
     mask.release("node")
 
 
-def test_many_nodes_wrap_a_handler_once(handler):
+def test_signal_handler_is_wrapped_once_for_many_nodes(handler):
     masks = {name: SignalMask.acquire(name) for name in range(12)}
     for _ in range(3):
         for mask in masks.values():
@@ -68,7 +68,7 @@ def test_saved_and_restored_handler_is_wrapped_once(handler):
     assert signal.getsignal(signal.SIGUSR1) is handler
 
 
-def test_handler_restored_after_the_last_node_still_runs(handler):
+def test_signal_handler_restored_after_the_last_node_closes_still_runs(handler):
     mask = SignalMask.acquire("node")
     saved = signal.signal(signal.SIGUSR1, lambda *_: None)
     mask.release("node")

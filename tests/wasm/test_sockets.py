@@ -45,7 +45,7 @@ class Socket:
         return self("start-connect", None, address)
 
 
-def test_bind_follows_the_state_machine():
+def test_bind_follows_the_wasi_socket_state_machine():
     socket = Socket()
     assert socket("finish-bind") == (False, "not-in-progress")
     assert socket("local-address") == (False, "invalid-state")
@@ -74,7 +74,7 @@ def test_invalid_bind_address_is_refused(address, problem):
     assert socket("start-bind", None, HERE) == (True, None)
 
 
-def test_connect_follows_the_state_machine():
+def test_connect_follows_the_wasi_socket_state_machine():
     socket = Socket(Network(ready=False))
     assert socket("finish-connect") == (False, "not-in-progress")
     assert socket("shutdown", "both") == socket("remote-address") == (False, "invalid-state")

@@ -128,7 +128,7 @@ def test_threads_share_the_memory(start):
     assert start(main, "(i32.store (i32.const 100) (i32.const 7))").reason == Exited(7)
 
 
-def test_no_store_sees_a_size_above_the_real_one(start):
+def test_no_thread_sees_a_memory_size_larger_than_the_real_size(start):
     thread = f"(drop (memory.grow (i32.const 3))) (i32.store (i32.const {(PAGES + 1) * PAGE}) (i32.const 7))"
     main = f"""{RUN_THREAD} {require(f"(i32.eq (memory.size) (i32.const {PAGES}))")}
         (drop (memory.grow (i32.const 2))) {require(f"(i32.load (i32.const {(PAGES + 1) * PAGE}))")}
@@ -166,7 +166,7 @@ def test_exception_heap_of_a_thread_is_not_the_shared_memory(start):
     assert not any(ctypes.string_at(shared.address, shared.size))
 
 
-def test_second_large_memory_is_refused_to_a_thread(start):
+def test_thread_cannot_start_if_the_module_has_a_second_large_memory(start):
     assert start(f"(call $leave {SPAWN})", "", f"(memory {PAGES})").reason == Exited(0)
 
 
@@ -185,7 +185,7 @@ def test_threads_count_against_the_memory_limit(start):
     assert fiber.max_memory - fiber.memory_bytes > threads.HEADROOM_BYTES - 4 * PAGE
 
 
-def test_ended_threads_are_refunded(start):
+def test_memory_charged_to_a_thread_is_released_when_it_ends(start):
     main = f"""(local $count i32) (loop $again {require(SPAWN)} (call $yield)
         (br_if $again
           (i32.lt_u (local.tee $count (i32.add (local.get $count) (i32.const 1))) (i32.const 30))))
@@ -199,7 +199,7 @@ def test_number_of_threads_is_limited(start, monkeypatch):
     assert start(f"(loop $again (br_if $again {SPAWN})) {WAIT}", FOREVER).threads.count == 3
 
 
-def test_threads_leave_memory_maps_for_processes(start, monkeypatch):
+def test_threads_cannot_use_up_the_memory_maps_reserved_for_processes(start, monkeypatch):
     monkeypatch.setattr(
         MEMORY_MAP_BUDGET, "allowed", int((MEMORY_MAP_BUDGET.used + 22) / threads.MAX_MEMORY_MAP_FRACTION)
     )
@@ -216,7 +216,7 @@ def test_yield_request_writes_only_inside_the_memory(start, addresses):
     assert ctypes.string_at(memory.address, memory.size) == before
 
 
-def test_handle_works_in_another_thread(start):
+def test_resource_handle_can_be_used_from_another_thread(start):
     thread = "(call $block (i32.const 1)) (call $drop (i32.const 1)) (call $leave (i32.const 7))"
     assert start(f"(drop (call $timer (i64.const 0))) {RUN_THREAD}", thread).reason == Exited(7)
 

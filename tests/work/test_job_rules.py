@@ -186,7 +186,7 @@ async def test_jobs_start_in_strict_fifo_order_with_concurrency_one(world):
 
 
 @simulated
-async def test_result_has_files_and_attempts_and_retry_keeps_the_priority(world):
+async def test_result_lists_files_and_attempts_and_a_retried_job_keeps_its_priority(world):
     jobs = world.queue()
     node = world.node()
     await jobs.use("1", max_attempts=2)
@@ -227,7 +227,7 @@ async def test_sleeping_jobs_do_not_block_another_account(world):
 
 
 @simulated
-async def test_use_and_schedule_are_idempotent_and_apply_to_existing_jobs(world):
+async def test_repeated_use_and_schedule_calls_are_idempotent_and_affect_existing_jobs(world):
     jobs = world.queue()
     world.node()
     for _ in range(10):
@@ -246,7 +246,7 @@ async def test_use_and_schedule_are_idempotent_and_apply_to_existing_jobs(world)
 
 
 @simulated
-async def test_job_costs_two_transactions(world):
+async def test_running_a_job_takes_two_store_transactions(world):
     jobs = world.queue()
     world.node()
     await jobs.use("1")

@@ -52,7 +52,7 @@ async def state_of(service, condition):
         return await anext(state async for state in states if condition(state))
 
 
-async def test_submitting_calls_warn_if_the_node_would_refuse(cluster, caplog):
+async def test_submitting_work_that_the_node_would_refuse_logs_a_warning(cluster, caplog):
     node, client = cluster
     large = {"limits": {"memory": "1GiB"}}
     queue, service = await client.jobs("q"), await client.service("s")
@@ -72,7 +72,7 @@ async def test_submitting_calls_warn_if_the_node_would_refuse(cluster, caplog):
     assert not any("has to wait" in each for each in caplog.messages)
 
 
-async def test_refused_replica_is_never_claimed_and_ready_reports_the_reason(cluster, monkeypatch):
+async def test_refused_replica_is_never_claimed_and_waiting_for_it_reports_the_reason(cluster, monkeypatch):
     monkeypatch.setattr("wetware.work.services.REFUSAL_TIMEOUT_SECONDS", 0.0)
     service = await cluster[1].service("s")
     await service.run(SLEEP, limits={"memory": "1GiB"})

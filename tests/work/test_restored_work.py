@@ -24,7 +24,7 @@ def double(item):
 
 @pytest.mark.slow
 @pytest.mark.skipif(not HAS_ETCD, reason="needs the program etcd and the package aetcd")
-async def test_a_saved_cursor_continues_after_a_move_to_etcd(tmp_path):
+async def test_saved_results_cursor_still_works_after_moving_the_store_to_etcd(tmp_path):
     path, where = tmp_path / "backup", {"key": ephemeral_key(), "runtime": RuntimeDirectory(tmp_path / "run")}
 
     @contextlib.asynccontextmanager

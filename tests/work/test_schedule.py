@@ -88,12 +88,12 @@ def test_paused_work_is_skipped():
     assert sorted(keys(jobs.next(0, 9, first))) == ["a", "c"]
 
 
-def test_account_with_spare_slots_starts_on_a_full_node():
+def test_account_with_unused_slots_can_start_a_job_on_a_full_node():
     jobs = schedule(job("bob's", account="bob"), job("a"), job("b"))
     assert keys(jobs.next(0, 0, first, {"ada": 1, "bob": 0}.get)) == ["a"]
 
 
-def test_a_raised_rate_applies_at_once():
+def test_raised_rate_limit_takes_effect_immediately():
     jobs = schedule(job("a"), rate=100.0)
     jobs.on_queue_claim(job("").queue, 3600.0, 1)
     assert jobs.next(0, 9, first) == []

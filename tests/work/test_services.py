@@ -120,7 +120,7 @@ async def test_invalid_service_arguments_are_rejected(node, tmp_path):
         await service.scale(2)
 
 
-async def test_run_bundles_the_packages_of_a_script_header(node, tmp_path, monkeypatch):
+async def test_service_bundles_the_packages_declared_in_its_script_header(node, tmp_path, monkeypatch):
     fetched, program = [], tmp_path / "app.py"
 
     def bundle(source, _report):

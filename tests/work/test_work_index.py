@@ -66,17 +66,17 @@ def test_job_is_counted_once_through_failure_and_retry(records, order):
     assert records.metric("jobs_finished_total")["failed"] == 1
 
 
-def test_cancelled_job_is_not_a_problem(records):
+def test_cancelled_job_is_not_reported_as_a_problem(records):
     records.put("q/done/a", pack(Killed(), None, begun=0))
     assert (records.problems(), records.metric("jobs")["cancelled"]) == ({}, 1)
 
 
-def test_failure_by_a_limit_names_the_limit_instead_of_the_output(records):
+def test_job_that_hits_a_limit_is_reported_with_the_limit_instead_of_its_output(records):
     records.put("q/done/a", pack(Limit("deadline", 30, 30), None, begun=1, stderr=b"step 3"))
     assert str(Limit("deadline", 30, 30)) in records.problems()["failed_jobs"].detail
 
 
-def test_existing_results_are_not_counted_as_events():
+def test_results_loaded_at_startup_do_not_increment_the_counters():
     index = WorkIndex()
     index.apply("work/ada/q/done/a", FAILED, 1, NOW)
     index.finish_loading(Counters())
@@ -90,7 +90,7 @@ def test_age_of_a_delayed_job_starts_when_it_is_due(records):
     assert "has no program" in records.problems(NOW + 101)["blocked"].detail
 
 
-def test_refusal_is_a_problem_only_if_no_other_node_runs_the_queue(records):
+def test_refused_job_is_reported_only_if_no_other_node_runs_the_queue(records):
     records.put("q/use", QueueConfig("1"))
     records.put("q/job/a", Job())
     records.put("q/waiting/boris/1", WaitingReason("job/", "boris", "too much memory", NOW - 60))
@@ -182,7 +182,7 @@ def test_jobs_are_filtered_and_paged_newest_first(records):
         records.names("cars")
 
 
-def test_removing_all_records_frees_the_account(records):
+def test_account_is_dropped_from_the_index_when_its_last_record_is_removed(records):
     keys = {
         "q/use": QueueConfig("1"),
         "q/done/a": DONE,

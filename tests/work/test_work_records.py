@@ -43,7 +43,7 @@ def test_plain_records_use_only_fields_of_the_first_version():
     )
 
 
-def test_arguments_unknown_to_older_nodes_mark_the_record():
+def test_record_is_marked_if_it_uses_arguments_unknown_to_older_nodes():
     assert not needs_newer_node({"network": True, "dirs": {}, "capabilities": {}})
     assert needs_newer_node({"secrets": {}})
     assert needs_newer_node({"capabilities": {}}, "capabilities")
@@ -67,7 +67,7 @@ def test_damaged_or_newer_record_raises(fields):
 
 
 @pytest.mark.parametrize("holder", [0, 7])
-def test_format_4_can_list_a_marked_function_but_never_starts_it(holder):
+def test_older_node_can_list_a_function_in_the_newer_format_but_never_starts_it(holder):
     visible = {"turn": 1, "asks": {"1": ["ada", "pay?", 5.0]}, "lines": ["line 2"], "started": 4.0}
     function = Function(
         holder=holder,
@@ -84,7 +84,7 @@ def test_format_4_can_list_a_marked_function_but_never_starts_it(holder):
     assert Function.read(function.content()) == function
 
 
-def test_only_modified_questions_to_people_are_reported_as_changed():
+def test_only_approval_requests_with_new_text_or_addressee_count_as_changed():
     asks = {"1": ("ada", "pay 1?"), "2": ("ada", "pay 2?"), "3": ("", "at 9:00"), "4": ("", "ok?")}
     function = Function(runtime=RUNTIME_VERSION).with_report(Report(asks), 0.0)
     for record in (function, function.with_report(Report(), 0.0), function.suspended(Report(), 0.0, 0)):

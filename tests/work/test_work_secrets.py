@@ -68,7 +68,7 @@ async def test_secret_survives_a_key_rotation(tmp_path):
         assert await secrets.value(ME, "mail") == VALUE
 
 
-async def test_rotation_deletes_the_blob_that_old_log_entries_could_decrypt(tmp_path):
+async def test_key_rotation_deletes_the_blob_encrypted_with_the_old_key(tmp_path):
     async with started(tmp_path, OLD) as (node, cluster, secrets):
         for name in ("lost", "mail"):
             await node.secrets.set(name, VALUE)
@@ -84,7 +84,7 @@ async def test_rotation_deletes_the_blob_that_old_log_entries_could_decrypt(tmp_
         assert store.cids() == []
 
 
-async def test_invalid_secrets_and_uses_are_rejected(tmp_path, monkeypatch):
+async def test_invalid_secrets_and_invalid_references_to_them_are_rejected(tmp_path, monkeypatch):
     monkeypatch.setattr(secret_store, "MAX_SECRETS", 1)
     async with started(tmp_path, OLD) as (node, _, _):
         for name, value in (("a/b", "x"), ("", "x"), ("a", b"x"), ("a", "\0"), ("a", "\ud800")):
@@ -109,7 +109,7 @@ async def test_invalid_secrets_and_uses_are_rejected(tmp_path, monkeypatch):
 class TestWork:
     pytestmark = PYTHON_GUESTS
 
-    async def test_secrets_reach_work_as_variables_and_headers(self, tmp_path):
+    async def test_secrets_are_passed_to_jobs_as_environment_variables_and_headers(self, tmp_path):
         """The node's own secret header is not replaced, and the account's leash still applies."""
         leashed = Grant(everything=True, leashes={"http": {"most": 2}})
         async with WebServer({"/": "hello"}) as server:

@@ -5,7 +5,7 @@ Invariants:
 1. Bytes are forwarded unchanged, with backpressure in both directions.
 2. If the application is lost before its response starts, the client gets a 502. The request is never retried,
    because it may have been processed. A response that has already started is aborted, so it cannot be
-   mistaken for a complete one (test_lost_request_gets_502).
+   mistaken for a complete one (test_request_gets_502_if_the_backend_is_lost_before_responding).
 3. A connection waits up to `CONNECT_SECONDS` seconds for the application, and then gets a 503.
 
 The named test is in `tests/pool/test_pool_relay.py`.

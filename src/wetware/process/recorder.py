@@ -7,8 +7,8 @@ Invariants:
    alive.
 3. The transcript uses the language of `tests/process/process_transcript.py`, so a production failure can be
    turned into a test. If the buffer holds every stimulus, replaying it produces the same table
-   (test_a_recorded_history_replays). If older stimuli were dropped, the transcript first creates the
-   processes that it mentions, in the states implied by the later stimuli.
+   (test_replaying_a_recorded_history_reproduces_the_process_table). If older stimuli were dropped, the
+   transcript first creates the processes that it mentions, in the states implied by the later stimuli.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ Invariants:
 2. A directory has one writer or many readers. While a process can write to it, no other process gets it, its
    ancestors or its descendants, even if the process's holder has lost contact with it
    (test_volume_allows_one_writer_or_many_readers). A running node locks its volumes against other nodes
-   (test_a_volume_belongs_to_one_node).
+   (test_second_node_cannot_use_the_same_volume_directory).
 3. Symbolic links are not followed when resolving a directory in a volume, because programs can create them
    (test_symlinks_are_not_followed).
 4. A volume cannot contain anything that the node relies on, such as keys or compiled code

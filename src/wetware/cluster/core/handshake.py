@@ -14,7 +14,7 @@ Invariants:
 1. A peer without a cluster key receives only the first 24 random bytes
    (test_an_unauthenticated_peer_learns_nothing).
 2. A hello contains the connector's key and the reply contains both, so a relayed hello cannot admit the relay
-   (test_relayed_hello_does_not_admit_the_relay).
+   (test_attacker_that_relays_the_hello_cannot_authenticate).
 3. The reply is sealed with the same cluster key as the hello, since the connector may have no other
    (test_client_with_any_key_of_the_ring_is_admitted).
 4. A hello is bound to one challenge, so it cannot be replayed (test_replayed_hello_is_rejected).

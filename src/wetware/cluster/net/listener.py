@@ -4,7 +4,7 @@ Invariants:
 
 1. An unauthenticated peer costs a socket and a small object, for `HELLO_TIMEOUT` at most. Beyond
    `max_unauthenticated` such peers, the oldest is closed, since a legitimate peer sends its hello within
-   milliseconds (test_unauthenticated_connections_evict_each_other).
+   milliseconds (test_unauthenticated_connections_cannot_lock_out_a_member).
 2. Nothing but 24 random bytes is sent before a valid hello arrives
    (test_an_unauthenticated_peer_learns_nothing).
 3. At most `max_handshakes` TLS handshakes run concurrently; further ones wait.

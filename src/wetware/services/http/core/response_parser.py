@@ -7,7 +7,7 @@ Invariants:
 2. A connection is reusable if the response is self-delimiting, is complete, and is not followed by extra data
    (test_keep_alive_is_detected).
 3. A response that is ended by closing the connection is complete only if it declares no length
-   (test_eof_ends_only_a_response_without_framing).
+   (test_eof_completes_a_response_only_if_it_has_no_declared_length).
 
 The named tests are in `tests/services/test_http_responses.py`. This follows RFC 9112, sections 6 and 9;
 llhttp parses the syntax.
