@@ -430,6 +430,7 @@ class Executor:
     def _info(self, process: Process, state: DisplayState, usage: UsageTotals | None = None) -> ProcessInfo:
         entry, fiber = process.entry, process.fiber
         whole = None if process.site is None else usage
+        cpu_ns = fiber.cpu_now_ns() if isinstance(fiber, Fiber) else fiber.cpu_ns
         return ProcessInfo(
             pid=entry.pid,
             ppid=entry.ppid,
@@ -438,7 +439,7 @@ class Executor:
             args=process.args,
             state=state,
             created=entry.created,
-            cpu=fiber.cpu_ns / 1e9 if whole is None else whole.cpu,
+            cpu=cpu_ns / 1e9 if whole is None else whole.cpu,
             memory=fiber.memory_bytes or fiber.size if whole is None else whole.memory,
             output=fiber.output_used,
             reason=entry.reason or entry.cause,

@@ -104,6 +104,9 @@ class Caller(Waker, Protocol):
     def has_files(self) -> bool:
         """Whether the process was granted a directory."""
 
+    def cpu_now_ns(self) -> int:
+        """Return the CPU time used until now, including the slice in progress."""
+
     def charge_memory(self, more: int) -> bool:
         """Account for `more` bytes of memory (negative to release). Return False if a limit refuses them."""
 

@@ -24,10 +24,10 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol
 from wetware.process.reasons import Exited, ExitReason, Limit, Trapped
 from wetware.wasm import capi
 from wetware.wasm.buffered_output import BufferedGuestOutput, OutputWatcher
+from wetware.wasm.fiber_streams import FiberStreams
 from wetware.wasm.hostcall import CURRENT_FIBERS, PENDING, Fault
 from wetware.wasm.limits import Limits
 from wetware.wasm.slices import BLOCKED, ENDED, SPENT
-from wetware.wasm.streams.channel import Listener
 from wetware.wasm.threads import Threads
 from wetware.wasm.traps import trap_reason
 from wetware.wasm.wasi import abi
@@ -43,7 +43,6 @@ if TYPE_CHECKING:
     from wetware.wasm.preemption import Clock
     from wetware.wasm.program import Program
     from wetware.wasm.stacks import StackUsage
-    from wetware.wasm.streams.channel import Channel, Reader
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
     from wetware.wasm.wasi.setup import WasiSetup
@@ -72,7 +71,6 @@ _Block = ctypes.c_uint8 * _BLOCK
 
 _ADDRESS_STRUCT: Final = struct.Struct("<Q")
 _ERRNO_RESULT: Final = [struct.pack("<B7xi", capi.KIND_I32, errno) for errno in range(80)]
-_NO_STREAMS: Final[frozenset[int]] = frozenset()
 
 State = Literal["new", "ready", "running", "waiting", "parked", "ended"]
 
@@ -103,7 +101,7 @@ class FiberScheduler(Protocol):
         """Charge a fiber's memory growth to its node. Return the limit that would be exceeded, if any."""
 
 
-class Fiber:
+class Fiber(FiberStreams):
     """The part of a process that runs in the engine: a guest's wasmtime store and its separate stack.
 
     Args:
@@ -119,15 +117,14 @@ class Fiber:
     """
 
     __slots__ = (
-        *("_emptied", "_loop_thread", "_native", "_phase", "_reader", "_scheduler", "application"),
-        *("arguments", "armed", "attempt", "base", "block", "budgets", "called_from_runner", "clock_base"),
-        *("committed", "context", "continuation", "counted", "cpu_ns", "deadline", "deferred_channel"),
-        *("ending", "expires", "for_host", "future", "gathered", "handles", "host_ns", "inputs", "interrupt"),
-        *("keep", "limits", "max_memory", "memory_bytes", "moving_to_loop", "network", "nonblocking"),
-        *("ns_per_response", "on_rest", "output_used", "output_watch", "outputs", "over", "owner", "program"),
-        *("reason", "recount_at", "refused_memory", "reserved", "results", "short_slices", "short_writes"),
-        *("size", "state", "store", "streams", "suspended", "threads", "unchanged", "waiting_for", "wanted"),
-        *("stacks", "wasi", "woken", "yield_now"),
+        *("_loop_thread", "_native", "_phase", "_scheduler", "_slice_start", "arguments", "armed", "attempt"),
+        *("base", "block", "budgets", "called_from_runner", "clock_base", "committed", "context"),
+        *("continuation", "counted", "cpu_ns", "deadline", "ending", "expires", "for_host", "future"),
+        *("gathered", "handles", "host_ns", "interrupt", "keep", "limits", "max_memory", "memory_bytes"),
+        *("moving_to_loop", "network", "ns_per_response", "on_rest", "output_used", "output_watch", "over"),
+        *("owner", "program", "reason", "recount_at", "refused_memory", "reserved", "results"),
+        *("short_slices", "short_writes", "size", "stacks", "state", "suspended", "threads", "unchanged"),
+        *("waiting_for", "wanted", "wasi", "woken", "yield_now"),
     )
 
     def __init__(
@@ -141,19 +138,13 @@ class Fiber:
         wasi: WasiSetup | None,
         owner: Any,
     ) -> None:
+        super().__init__(stdin, stdout, stderr)
         self._scheduler = scheduler
         self._loop_thread = scheduler.loop_thread
         self.program = program
         self.limits = limits
-        self.inputs: dict[int, Input] = {0: stdin}
-        self.outputs: dict[int, Output] = {1: stdout, 2: stderr}
-        self.streams = abi.CHANNEL  # how many of the lowest descriptors are initially streams
-        self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
-        self._reader: Reader | None = None  # the guest's end of the stream from its host
-        self._emptied = 0  # the reader's `emptied` count at the last `take_response_count`
         self.wasi = wasi
         self.owner = owner
-        self.nonblocking = _NO_STREAMS
         self.state: State = "new"
         self.ending: ExitReason | None = None
         self.reason: ExitReason | None = None
@@ -175,7 +166,8 @@ class Fiber:
         self.results = 0
         self.base = 0
         self.output_used = 0
-        self.cpu_ns = program.spent_ns
+        self.cpu_ns = program.spent_ns  # without the current slice
+        self._slice_start: tuple[int, int] | None = None  # the polling thread's CPU clock, and its reading
         self.memory_bytes = 0
         self.max_memory = 0  # the limit on all memories together, in bytes
         self.unchanged = 0  # bytes of the image that are still shared with other processes
@@ -189,7 +181,6 @@ class Fiber:
         self.budgets: Budgets = ()
         self.reserved = 0
         self.clock_base = 0
-        self.store = 0
         self.future = 0
         self._phase = 0
         self.size = 0
@@ -202,7 +193,6 @@ class Fiber:
         self.interrupt: Callable[[], None] | None = None
         self.on_rest: IdleCallback | None = None
         self.threads: Threads | None = None
-        self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
 
     def adopt(
         self, limits: Limits, stdin: Input, stdout: Output, stderr: Output, wasi: WasiSetup, owner: Any
@@ -216,47 +206,7 @@ class Fiber:
         self.cpu_ns = 0
         self.clock_base = time.monotonic_ns()
 
-    def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
-        """Attach the channel to the host as descriptor 3, either directly or behind a listening socket.
-
-        With `late`, the channel is attached only when the process first reads, writes or accepts on
-        descriptor 3 (`open_channel`). Until then, the descriptor behaves as on any other WASI host.
-        """
-        self.deferred_channel = (channel, listening)
-        self._reader = channel.reader
-        if not late:
-            self.streams = abi.CHANNEL + 1
-        if not late or self.store:  # a prestarted fiber's store was set up without a late channel
-            self.open_channel(abi.CHANNEL)
-
-    def open_channel(self, descriptor: int) -> bool:
-        """If `descriptor` refers to the deferred channel, connect that channel and return True."""
-        if descriptor != abi.CHANNEL or self.deferred_channel is None:
-            return False
-        (channel, listening), self.deferred_channel = self.deferred_channel, None
-        if listening:
-            self.inputs[abi.CHANNEL] = Listener(channel)
-        else:
-            self.inputs[abi.CHANNEL] = channel.reader
-            self.outputs[abi.CHANNEL] = channel.writer
-        return True
-
-    def serve(self, requests: Channel, application: str) -> None:
-        """Make the guest serve a web application, with a request stream in addition to its channel.
-
-        `application` is `MODULE:NAME` or `NAME`.
-        """
-        self.application = application
-        self.inputs[abi.REQUESTS] = self._reader = requests.reader
-        self.outputs[abi.REQUESTS] = requests.writer
-
     # --- methods for host functions, as in `Caller` ---
-    def is_stream(self, descriptor: int) -> bool:
-        """Return whether a descriptor is a stream, rather than a file or directory."""
-        return (
-            descriptor in self.inputs or descriptor in self.outputs or descriptor >= abi.ACCEPTED_CONNECTION
-        )
-
     @property
     def has_files(self) -> bool:
         return self.wasi is not None and bool(self.wasi.directories)
@@ -265,6 +215,16 @@ class Fiber:
     def memory_map_count(self) -> int:
         """The number of memory maps that are charged to the process."""
         return self.program.memory_map_count_of(self)
+
+    def cpu_now_ns(self) -> int:
+        """Return the CPU time used until now, including the slice in progress. Thread-safe."""
+        start = self._slice_start
+        if start is None:
+            return self.cpu_ns
+        now = time.clock_gettime_ns(start[0])
+        if self._slice_start is not start:  # that thread may since have worked for another process
+            return self.cpu_ns
+        return self.cpu_ns + now - start[1] - self.host_ns
 
     def wake(self) -> None:
         """Make the fiber runnable if it is waiting. Thread-safe."""
@@ -329,19 +289,6 @@ class Fiber:
             if address:
                 self.gathered = BufferedGuestOutput(self, address, self.output_watch)
 
-    # --- methods for the scheduler ---
-    def flush_output(self) -> None:
-        """Flush the output written so far, because the guest is about to wait."""
-        for output in self.outputs.values():
-            output.suspend()
-
-    def take_response_count(self) -> int:
-        """Return how often the guest has emptied its input buffer since this method was last called."""
-        if self._reader is None:
-            return 0
-        emptied, self._emptied = self._emptied, self._reader.emptied
-        return self._emptied - emptied
-
     # --- lifecycle ---
     def new_store(self, table_cap: int) -> None:
         """Create the wasmtime store and the host's native state. `table_cap` limits each table's size."""
@@ -381,6 +328,7 @@ class Fiber:
         begun = time.thread_time_ns()
         until = time.monotonic_ns() + SLICE_NS  # ten times cheaper to read than the thread's CPU clock
         thread = get_ident()
+        self._slice_start = time.pthread_getcpuclockid(thread), begun
         CURRENT_FIBERS[thread] = self  # the engine's callbacks have no other way to find their process
         try:
             if not self.store:
@@ -427,7 +375,10 @@ class Fiber:
             if self.gathered is not None:
                 self.gathered.take()
             del CURRENT_FIBERS[thread]
-            self.cpu_ns += time.thread_time_ns() - begun - self.host_ns
+            spent = time.thread_time_ns() - begun - self.host_ns
+            # No call comes between these three lines, so no thread switch: `cpu_now_ns` sees all or none.
+            self._slice_start = None
+            self.cpu_ns += spent
             self.host_ns = 0
             if self.stacks is not None and self.cpu_ns >= self.stacks.due_ns:
                 self.over = self.stacks.charge(self) or self.over
@@ -503,15 +454,7 @@ class Fiber:
         self.program.release_instance(self)
         self.network = None
         self.attempt = self.waiting_for = None
-        self.open_channel(abi.CHANNEL)  # so that the host sees the channel close
-        for streams in (self.inputs, self.outputs):
-            for stream in streams.values():
-                # Unwritable data is lost, as its reader is gone. The other streams must still be closed.
-                try:  # noqa: SIM105 - `suppress` takes longer than most closings
-                    stream.close()
-                except Exception:  # noqa: BLE001, S110 - as above
-                    pass
-            streams.clear()
+        self.close_streams()
         return reason
 
     # --- memory accounting ---

@@ -1,0 +1,107 @@
+"""The streams of a fiber by descriptor: standard input and output, the channel to the host, and requests."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from wetware.wasm.streams.channel import Listener
+from wetware.wasm.wasi import abi
+
+if TYPE_CHECKING:
+    from wetware.wasm.streams.channel import Channel, Reader
+    from wetware.wasm.streams.inputs import Input
+    from wetware.wasm.streams.outputs import Output
+
+__all__ = ["FiberStreams"]
+
+_NO_STREAMS: Final[frozenset[int]] = frozenset()
+
+
+class FiberStreams:
+    """The base of `Fiber` that holds its streams. `Caller` documents the attributes.
+
+    Args:
+        stdin: The input for descriptor 0.
+        stdout: The output for descriptor 1.
+        stderr: The output for descriptor 2.
+    """
+
+    __slots__ = (
+        *("_emptied", "_reader", "application", "deferred_channel", "inputs", "nonblocking", "outputs"),
+        *("store", "streams"),
+    )
+
+    def __init__(self, stdin: Input, stdout: Output, stderr: Output) -> None:
+        self.inputs: dict[int, Input] = {0: stdin}
+        self.outputs: dict[int, Output] = {1: stdout, 2: stderr}
+        self.streams = abi.CHANNEL  # how many of the lowest descriptors are initially streams
+        self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
+        self._reader: Reader | None = None  # the guest's end of the stream from its host
+        self._emptied = 0  # the reader's `emptied` count at the last `take_response_count`
+        self.nonblocking = _NO_STREAMS
+        self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
+        self.store = 0  # the wasmtime store, which is set up for the streams that exist at its creation
+
+    def connect(self, channel: Channel, *, listening: bool, late: bool = False) -> None:
+        """Attach the channel to the host as descriptor 3, either directly or behind a listening socket.
+
+        With `late`, the channel is attached only when the process first reads, writes or accepts on
+        descriptor 3 (`open_channel`). Until then, the descriptor behaves as on any other WASI host.
+        """
+        self.deferred_channel = (channel, listening)
+        self._reader = channel.reader
+        if not late:
+            self.streams = abi.CHANNEL + 1
+        if not late or self.store:  # a prestarted fiber's store was set up without a late channel
+            self.open_channel(abi.CHANNEL)
+
+    def open_channel(self, descriptor: int) -> bool:
+        """If `descriptor` refers to the deferred channel, connect that channel and return True."""
+        if descriptor != abi.CHANNEL or self.deferred_channel is None:
+            return False
+        (channel, listening), self.deferred_channel = self.deferred_channel, None
+        if listening:
+            self.inputs[abi.CHANNEL] = Listener(channel)
+        else:
+            self.inputs[abi.CHANNEL] = channel.reader
+            self.outputs[abi.CHANNEL] = channel.writer
+        return True
+
+    def serve(self, requests: Channel, application: str) -> None:
+        """Make the guest serve a web application, with a request stream in addition to its channel.
+
+        `application` is `MODULE:NAME` or `NAME`.
+        """
+        self.application = application
+        self.inputs[abi.REQUESTS] = self._reader = requests.reader
+        self.outputs[abi.REQUESTS] = requests.writer
+
+    def is_stream(self, descriptor: int) -> bool:
+        """Return whether a descriptor is a stream, rather than a file or directory."""
+        return (
+            descriptor in self.inputs or descriptor in self.outputs or descriptor >= abi.ACCEPTED_CONNECTION
+        )
+
+    def flush_output(self) -> None:
+        """Flush the output written so far, because the guest is about to wait."""
+        for output in self.outputs.values():
+            output.suspend()
+
+    def take_response_count(self) -> int:
+        """Return how often the guest has emptied its input buffer since this method was last called."""
+        if self._reader is None:
+            return 0
+        emptied, self._emptied = self._emptied, self._reader.emptied
+        return self._emptied - emptied
+
+    def close_streams(self) -> None:
+        """Close all streams, because the process has ended."""
+        self.open_channel(abi.CHANNEL)  # so that the host sees the channel close
+        for streams in (self.inputs, self.outputs):
+            for stream in streams.values():
+                # Unwritable data is lost, as its reader is gone. The other streams must still be closed.
+                try:  # noqa: SIM105 - `suppress` takes longer than most closings
+                    stream.close()
+                except Exception:  # noqa: BLE001, S110 - as above
+                    pass
+            streams.clear()
