@@ -177,7 +177,7 @@ def test_connection_records_which_limit_a_message_exceeded(head, limit):
 
 
 def test_limit_violation_after_an_abort_does_not_replace_the_abort_error():
-    """The abort waits for its turn when the rest comes, and is handled first."""
+    """The abort is still queued when the oversized message arrives, and is handled first."""
     left = Peer(CallbackQueue())
     left.connection.abort(FailedError("enough"))
     peer = Peer(CallbackQueue())

@@ -166,7 +166,7 @@ async def test_keep_alive_ping_is_answered_by_a_pycapnp_server(their_server):
 
 
 async def test_vat_proxies_calls_to_a_pycapnp_server(their_server):
-    """pycapnp behind our vat behind our client: our vat forwards what it does not know."""
+    """Our client calls pycapnp through our vat, which forwards calls without knowing their schema."""
     middle = Vat(their_server.connection.bootstrap())
     mine, _ = Vat().connect_memory(middle)
     echo = mine.bootstrap(Echo)

@@ -119,7 +119,7 @@ async def test_close_delivers_finished_answers(kind, tmp_path, certificate):
 
 @pytest.mark.parametrize("kind", ["tcp", "tls"])
 async def test_close_is_idempotent(kind, tmp_path, certificate):
-    """The keep-alive timer may fire between the two calls."""
+    """The keep-alive timer may also fire while the connection is closing."""
     async with connected(kind, Lab(), tmp_path, certificate) as (mine, theirs):
         mine.link.close_gracefully()
         mine.link.close_gracefully()
@@ -147,7 +147,7 @@ async def test_connecting_does_not_iterate_over_other_connections(tmp_path):
 
 
 async def test_nothing_is_written_while_waiting_for_the_peer_to_close(tmp_path):
-    """In particular no keep-alive ping, which becomes due while this side waits."""
+    """In particular, no keep-alive ping is sent, although one becomes due during the wait."""
     ended, close = asyncio.Event(), asyncio.Event()
 
     async def slow(reader, writer):
@@ -283,7 +283,7 @@ async def test_small_replies_are_coalesced_without_being_delayed():
 
 
 async def test_tcp_nodelay_is_set():
-    """Also on a socket without an explicit protocol number, which asyncio does not configure."""
+    """This also holds for a socket without an explicit protocol number, which asyncio skips."""
     async with Vat(Lab()) as server, Vat() as vat:
         listener = await server.listen_tcp()
         with socket.socket() as mine:

@@ -61,7 +61,7 @@ def test_millions_of_zero_size_elements_are_rejected():
 
 
 def test_conversion_of_aliased_pointers_hits_the_traversal_limit():
-    """A thousand pointers to one list of a thousand numbers are a million numbers, in 12,000 bytes."""
+    """In 12,000 bytes, a thousand pointers to one list of a thousand numbers expand to a million."""
     count = 1000
 
     def pointer(offset, code):
@@ -102,7 +102,7 @@ def test_pointer_cycle_hits_the_nesting_limit():
 
 
 def test_exponential_pointer_graph_hits_the_traversal_limit():
-    """Ten pointers at each of 30 levels are 10^30 paths; the copy stops after `traversal_words`."""
+    """Ten pointers at each of 30 levels give 10^30 paths; the copy stops after `traversal_words`."""
     level = b"".join(((9 - i) << 2).to_bytes(4, "little") + words("00000a00") for i in range(10))
     segment = words("00000000 00000a00") + level * 30 + bytes(80)
     message = MessageReader([segment], limits=Limits(traversal_words=100_000))
@@ -144,7 +144,7 @@ def test_large_message_can_be_read_once_despite_a_small_traversal_limit():
 
 
 def test_each_pointer_to_a_shared_object_counts_against_the_limit():
-    """1000 pointers to the same megabyte are a gigabyte for a caller that hashes them all."""
+    """A caller that follows 1000 pointers to the same megabyte would process a gigabyte."""
     size = 1 << 20
     count = 1000
     head = words("00000000 00000100") + words("01000000") + (6 | count << 3).to_bytes(4, "little")

@@ -120,7 +120,7 @@ async def test_sequential_starts_are_spread_evenly():
 
 
 async def test_simultaneous_starts_are_spread():
-    """This happens after the loss of a node. Failed starts are not counted as placements."""
+    """Many processes start at once after a node is lost. Failed starts do not count as placements."""
     nodes = Nodes(a=None, b=None, c=None, d=BrokenError("asleep"))
     many = await asyncio.gather(*[Roaming(nodes, b"")() for _ in range(9)])
     assert Counter(process.node.peer for process in many) == {"a": 3, "b": 3, "c": 3}

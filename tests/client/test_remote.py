@@ -229,7 +229,7 @@ async def test_invalid_spawn_arguments_leave_no_process(there):
 
 
 async def test_limits_above_the_node_maximum_are_refused(there):
-    """They must not be lowered silently."""
+    """The node must not silently lower the requested limits."""
     with pytest.raises(LimitError, match=r"can be at most .*, not 1 GiB"):
         await there.spawn(EXIT_7, limits=Limits(memory=1 << 30))
     with pytest.raises(LocalError, match="limit of 0 on children"):  # 0 is the default on the wire

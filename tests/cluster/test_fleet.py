@@ -222,7 +222,7 @@ def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
 
 # --- node failures ---
 def test_node_death_ends_its_processes_as_lost(fleet):
-    """Its processes are reported lost immediately, and the other nodes then declare it dead."""
+    """The node's processes are reported lost immediately; the other nodes later declare it dead."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
     until(lambda: processes(fleet))
@@ -235,7 +235,7 @@ def test_node_death_ends_its_processes_as_lost(fleet):
 
 
 def test_frozen_node_is_reported_unreachable_and_later_rejoins(fleet):
-    """Until it is declared dead, `ww ps` reports it on stderr and in the exit code."""
+    """Until the node is declared dead, `ww ps` reports it on stderr and in the exit code."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)
     until(lambda: processes(fleet))
@@ -322,7 +322,7 @@ def shared_key(fleet):
 
 
 def test_node_with_another_key_cannot_join(fleet, tmp_path):
-    """Neither it nor its client learns anything, whichever side dials."""
+    """Neither that node nor its client learns anything about the cluster, whichever side dials."""
     node = fleet.start(*shared_key(fleet))
     home = {"WW_RUNTIME": str(tmp_path / "foreign-run"), "WW_DATA": str(tmp_path / "foreign")}
     fleet.ww("cluster", "key", "create", code=0, **home)

@@ -106,7 +106,7 @@ def test_death_notice_is_accepted_only_from_an_observer_or_the_node_itself():
 
 
 def test_death_notice_with_a_newer_version_is_forwarded_once():
-    """Observers may miss different last heartbeats, so later obituaries must spread too."""
+    """Observers may miss different last heartbeats, so later death notices must spread too."""
     made = core(1, 2, 3)
     made.receive(peer(2), News(obituaries=(Obituary(peer(1), 1, 5, peer(2)),), spread=True), 0.5)
     wait(made, 2, 0.5)

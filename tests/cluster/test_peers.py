@@ -209,7 +209,7 @@ async def test_local_connection_limit_raises_limit_error(place, monkeypatch):
 
 
 async def test_nodes_stay_connected_throughout_a_key_rotation(place):
-    """The rings are: old and new key, new and old key, and the new key alone."""
+    """The key ring changes from [old, new] to [new, old], and then to [new]."""
     old, new, wrong = (ClusterKey(bytes([n]) * 32) for n in (1, 2, 3))
     clusters = await place.start_nodes(3, ring=KeyRing([old]), listen="127.0.0.1:0", multicast=False)
     for ring in (KeyRing([old, new]), KeyRing([new, old]), KeyRing([new])):

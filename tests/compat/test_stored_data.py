@@ -152,7 +152,7 @@ def test_node_starts_from_an_old_data_directory(stored, expected):
 
 
 async def test_old_store_keeps_items_versions_and_events(stored, expected):
-    """This includes those from before the snapshot. New leases get new numbers."""
+    """This includes events from before the snapshot. New leases get new numbers."""
     if "store" not in expected["node"]:
         pytest.skip("the earlier version has no store")
     kept = expected["node"]["store"]

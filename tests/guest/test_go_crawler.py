@@ -124,7 +124,7 @@ async def test_three_processes_on_two_nodes_crawl_a_site(two, crawler, here):
 
 @pytest.mark.nightly
 async def test_crawler_without_the_cluster_view_exits_instead_of_waiting(two, crawler, here):
-    """It gets no records, finds no store to register in, and reports that."""
+    """The crawler sees no nodes, finds no capability store to register in, and reports that."""
     _, nodes, _ = two
     await nodes[0].cap_store.set("http", Http())
     started = await here.executor.exec_cached(

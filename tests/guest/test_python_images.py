@@ -84,7 +84,7 @@ async def test_objects_in_the_interpreter_image_have_immortal_refcounts(run_pyth
 
 
 async def test_interpreter_libraries_are_fused_into_one_module(run_python):
-    """The other modules are the table for host calls, and the code that fills it."""
+    """The remaining modules hold the table for host calls and the code that fills that table."""
     assert (await run_python("pass"))[0] == Exited(0)
     name = f"{runner.cid_of(runner.sources())}.wasm"
     places = [place / name for place in (runner.PACKAGED, cache_root() / "runners")]

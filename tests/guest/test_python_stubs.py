@@ -75,7 +75,7 @@ async def test_unsupported_compression_raises_the_same_error_as_a_damaged_archiv
 
 
 async def test_a_tls_context_can_be_set_up(run_python):
-    """Clients create one before they know whether they need it."""
+    """HTTP clients create a TLS context before they know whether they need one."""
     source = """
         import ssl
         context = ssl.create_default_context()

@@ -69,7 +69,7 @@ async def test_a_client_sees_the_cluster_through_one_node(place):
 
 
 async def test_node_accepts_its_runtime_key_and_the_cluster_key(place, monkeypatch, tmp_path):
-    """Its own user may use the runtime key, and all others need the cluster key."""
+    """The node's own user may use the runtime key; all other users need the cluster key."""
     monkeypatch.setenv("WW_DATA", str(tmp_path / "data"))
     ring, other = (KeyRing([ClusterKey(bytes([n]) * 32)]) for n in (1, 2))
     node = await place.start(ring=ring, listen="127.0.0.1:0", multicast=False)
@@ -94,7 +94,7 @@ async def test_connect_without_any_node_suggests_ww_start(place):
 
 
 async def test_client_skips_a_frozen_node(place):
-    """Its socket still accepts connections, but never responds."""
+    """The frozen node's socket still accepts connections, but never responds."""
     node = await place.start()
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))

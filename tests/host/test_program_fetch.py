@@ -224,7 +224,7 @@ async def test_hanging_holder_times_out():
 
 
 async def test_holder_that_sends_too_slowly_times_out(monkeypatch):
-    """It answers each request in time, but would never finish."""
+    """The holder answers each request in time, but the transfer would never finish."""
     monkeypatch.setattr("wetware.host.program_fetch.MIN_BYTES_PER_SECOND", 1 << 60)
 
     class Dawdler(Kept):

@@ -291,7 +291,7 @@ async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, ve
 
 
 async def test_late_rollback_does_not_remove_a_newer_link(world):
-    """The undo belongs to a link half that has since been replaced."""
+    """The rollback refers to an earlier link between the two processes, which has been replaced."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
     here = world.local([one, two][follows])

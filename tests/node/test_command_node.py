@@ -70,7 +70,7 @@ async def test_command_nodes_and_ordinary_nodes_cache_native_code_separately(tmp
 
 
 async def test_isolated_component_runs(tmp_path):
-    """Its worker uses the node's native code."""
+    """The worker process uses the native code that the node has compiled."""
     async with Node(command=True, cache_dir=tmp_path / "cache") as node:
         assert await (await node.spawn(COMPONENT, isolation="process")).wait() == 0
 

@@ -170,7 +170,7 @@ async def test_guest_tampering_with_the_buffer_cannot_exceed_its_size(node):
 
 
 async def test_c_program_with_directories_has_the_same_output(node, tmp_path):
-    """Its calls go through the router."""
+    """With directories, the program's WASI calls take a different path, through the router."""
     program = build.c_program("lines")
     shared = await node.spawn(program, args=["1000"], stdout="capture")
     routed = await node.spawn(program, args=["1000"], stdout="capture", dirs=[Dir(tmp_path, "/d")])

@@ -181,7 +181,7 @@ async def test_spawns_with_directories_do_not_leak(node, tmp_path, c_program):
 
 
 async def test_unreferenced_programs_are_freed():
-    """Their native code is freed, too."""
+    """The native code of these programs is freed, too."""
     async with Node(runners=1, cache=False) as node:
 
         async def some(numbers):

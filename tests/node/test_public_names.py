@@ -46,7 +46,7 @@ def test_cluster_client_imports_neither_host_nor_engine():
 
 
 def test_plain_node_does_not_import_capnp():
-    """Importing it makes `ww run` start a third slower."""
+    """Importing Cap'n Proto would add a third to the start-up time of `ww run`."""
     statement = (
         "import asyncio, wetware\n"
         "async def main():\n"

@@ -238,7 +238,7 @@ async def test_spawn_near_the_recursion_limit_succeeds_or_is_refused(node):
 
 
 async def test_spawn_under_an_ended_parent_fails(node):
-    """Nothing would end the child."""
+    """Otherwise the child would be an orphan, because the parent's exit has already been handled."""
     parent = await node.spawn(SLEEPING)
     parent.kill()
     for how in ("(is ending|has ended)", "has ended"):

@@ -335,7 +335,7 @@ async def test_deadline_applies_to_the_start_function(node, wat_program):
 
 
 async def test_many_simultaneous_deadlines_all_fire(node):
-    """They expire at the same moment, while the CPUs are busy."""
+    """All deadlines expire at the same moment, while the CPUs are busy."""
     busy = [await node.spawn(SPIN) for _ in range(4)]
     program = await node.load(SLEEPING)
     crowd = [await node.spawn(program, limits=Limits(deadline=0.05)) for _ in range(300)]

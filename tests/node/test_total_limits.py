@@ -44,7 +44,7 @@ async def test_total_memory_is_checked_at_spawn(node):
 
 
 async def test_growth_beyond_total_memory_ends_the_process(node):
-    """Its memory then becomes available to the others."""
+    """The memory of an ended process becomes available to the other processes of the subtree."""
     root = await node.spawn(SLEEPING, limits=Limits(total_memory=33 * PAGE))
     fits = [await node.spawn(GROWS, parent=root) for _ in range(2)]
     await until(lambda: root.fiber.budgets[0].held == 33 * PAGE)

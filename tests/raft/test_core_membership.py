@@ -82,7 +82,7 @@ def test_a_removed_follower_no_longer_counts():
 
 
 def test_shrinking_the_quorum_can_advance_the_commit_index():
-    """Thesis 4.1: entries that lacked a majority of four voters have one of three."""
+    """Raft thesis 4.1: an entry that lacks a majority among four voters can have one among three."""
     node = Node(voters=(1, 2, 3, 4))
     node.lead(2, 3)
     node.acknowledge(2, 3, 4)
@@ -156,7 +156,7 @@ def test_only_the_first_change_in_a_proposal_is_kept():
 
 
 def test_new_leader_refuses_changes_until_its_log_is_applied():
-    """The tail may hold a change that it does not know of (thesis 4.3)."""
+    """The unapplied entries may hold a change that the leader does not know of (Raft thesis 4.3)."""
     node = Node(storage=storage_with((1, 1), term=1))
     node.lead()
     assert node.raw.conf_change_problem(ConfChange.add_voter(4)) is ConfChangeProblem.PENDING

@@ -144,7 +144,7 @@ def test_read_needs_responses_from_both_joint_configurations():
 
 
 def test_new_leader_serves_reads_only_after_committing_an_entry_of_its_term():
-    """Thesis 6.4: until then its commit index may be behind what its predecessors committed."""
+    """Raft thesis 6.4: until then, its commit index may lag behind what earlier leaders committed."""
     node = Node(storage=storage_with((1, 1), term=1, commit=1))
     node.lead()
     node.raw.read_index(b"r")
@@ -410,7 +410,7 @@ def test_with_lease_reads_a_follower_ignores_a_request_to_campaign():
 
 
 def test_with_lease_reads_a_restarted_node_waits_one_election_timeout_before_voting():
-    """It has forgotten its leader, whose lease may rely on it not voting."""
+    """The node has forgotten its leader, whose lease may depend on the node not voting."""
     node = Node(**LEASE)
     node.step(T.HEARTBEAT, 2, term=1)
     node.work()

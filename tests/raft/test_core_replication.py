@@ -42,7 +42,7 @@ def test_leader_commits_its_first_entry_only_after_storing_it():
 
 
 def test_leader_counts_toward_the_quorum_only_after_storing_the_entry():
-    """Both followers make a majority without the leader; one of them does not."""
+    """Two followers form a majority without the leader, but one follower does not."""
     node = Node()
     node.raw.campaign()
     node.work()
@@ -86,7 +86,7 @@ def test_only_current_term_entries_are_committed_by_counting_replicas(matches, t
 
 
 def test_old_term_entry_on_a_majority_is_not_committed_as_in_raft_figure_8():
-    """Thesis figure 3.7: it could still be overwritten until an entry of the current term commits."""
+    """Raft thesis, figure 3.7: the entry can be overwritten until one of the current term commits."""
     node = Node(storage=storage_with((1, 2), voters=(1, 2, 3, 4, 5), term=3))
     node.lead(2, 3)
     node.acknowledge(2, 3, index=2)
@@ -304,7 +304,7 @@ def test_stale_append_rejections_are_ignored():
     ],
 )
 def test_leader_repairs_every_follower_log_in_raft_figure_7(terms):
-    """Thesis figure 3.6 (figure 7 of the paper)."""
+    """See figure 3.6 of the Raft thesis, or figure 7 of the paper."""
     leader = (1, 1, 1, 4, 4, 5, 5, 6, 6, 6)
     nodes = {
         1: Node(1, storage=storage_with(leader, term=8)),

@@ -122,7 +122,7 @@ def test_exceeding_the_search_limit_raises():
 
 
 def test_unanswered_writes_do_not_blow_up_the_search():
-    """Each may have taken effect at any later time, so trying all subsets would never finish."""
+    """Each write may have taken effect at any later time, so trying all subsets would never finish."""
     lost = [(n, 10 * n, None, ("put", f"lost {n}"), None) for n in range(40)]
     seen = [
         (100 + n, 10 * n + d, 10 * n + d + 8, GET if d else ("put", n), n if d else None)

@@ -165,7 +165,7 @@ def unacknowledged_log(batches, *, commit=0):
 
 
 def test_damage_followed_by_later_batches_is_detected():
-    """The mark was lost in a power failure, and no commit index was written."""
+    """The end-of-log marker was lost in a power failure, and no commit index was written."""
     fs, names = unacknowledged_log(3)
     assert len(names) == 1
     contents = fs.contents(names[0])
@@ -221,7 +221,7 @@ def test_misplaced_segment_is_detected():
 
 
 def test_log_ending_before_its_commit_index_is_detected():
-    """The mark is lost and the file ends between two batches, so only the commit index reveals it."""
+    """The marker is lost and the file ends between batches, so only the commit index reveals the loss."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
     log.save(HardState(1, 1, 0), [Entry(1, 1, data=b"one")])
@@ -254,7 +254,7 @@ def test_log_ending_before_its_commit_index_is_detected():
 
 
 def test_truncation_is_detected_if_one_copy_of_the_end_of_log_marker_is_intact():
-    """Marks alternate between two slots. If one is damaged, the other covers all but the last batch."""
+    """Markers alternate between two slots. If one is damaged, the other covers all but the last batch."""
     fs, names = unacknowledged_log(3)
     contents = fs.contents(names[0])
     first = contents.index(bytes([2]) * 900) - 200
@@ -300,7 +300,7 @@ def test_multiple_bit_flips_are_detected_or_harmless():
 
 
 def test_bit_flip_before_the_last_batch_is_detected_without_the_end_of_log_marker():
-    """If the mark is lost, the batches after the damage prove that it was acknowledged."""
+    """Without the marker, later batches prove that the damaged batch was acknowledged."""
     fs, _ = a_log(close=False)
     fs.put("acknowledged", None)
     name = [name for name in fs.names() if name.endswith(".segment")][-1]

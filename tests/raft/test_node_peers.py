@@ -199,7 +199,7 @@ def test_batch_sender_must_match_the_caller():
 
 @pytest.mark.interpreted
 async def test_last_remaining_voter_learns_that_the_other_was_removed():
-    """The leader of two removes itself. It refuses its vote, and must then report the commit index."""
+    """The leader of a pair removes itself. When it refuses a vote, it must report its commit index."""
     async with group_of(1, 2) as group:
         leader = next(node for node in group.nodes.values() if node.member.is_leader())
         other = group.nodes[3 - leader.id]

@@ -156,7 +156,7 @@ both = asyncio.gather(*tasks)
 
 
 async def test_waiting_tasks_resume(node):
-    """They are started without `await`, and saved between the snippets that advance them."""
+    """The tasks are started without `await`, and the session is saved after each snippet."""
     start = None
     for snippet, log in (
         (WAITING, []),
@@ -344,7 +344,7 @@ async def test_damaged_and_forged_sessions_are_contained(node, tmp_path):
 
 
 async def test_compromised_worker_cannot_forge_saved_state(node):
-    """Its description of the guest's state is refused, or stays within the file that it was given."""
+    """The state that the worker describes is refused unless it lies within the worker's own file."""
     async with node.interpreter(isolation="process") as python:
         program, file = python._process.fiber.program, new_file(Limits(memory="64MiB"))
         for sizes in [(1 << 40, 8, 8), (8, 1 << 30, 8)]:

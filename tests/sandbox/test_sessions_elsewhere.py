@@ -45,7 +45,7 @@ async def test_session_is_stored_on_the_requested_number_of_nodes(tmp_path):
 
 
 async def test_remote_sessions_can_be_saved_forked_and_resumed(tmp_path):
-    """They behave as on a local node, and other accounts cannot access them."""
+    """Remote sessions behave like local ones, and other accounts cannot access them."""
     ada = ephemeral_key()
     async with blob_nodes(tmp_path, 2) as world:
         one, two = [await world.client(number, ada) for number in range(2)]

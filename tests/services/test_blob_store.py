@@ -282,7 +282,7 @@ def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
 
 
 def test_used_space_includes_files_written_by_another_version(store, tmp_path):
-    """That version does not update the stored usage count."""
+    """An earlier version does not update the stored usage count when it writes a file."""
     cid = put(store, a_file(tmp_path, MANY))
     used = store.space.used()
     (store.root / "contents" / "of another").write_bytes(MANY)

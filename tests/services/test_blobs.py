@@ -96,7 +96,7 @@ async def test_policy_controls_blob_access(tmp_path):
 
 
 async def test_saved_sessions_of_other_accounts_are_unreadable(tmp_path):
-    """An account that knows a session's CID can have nodes store it, but cannot read it on any."""
+    """An account that knows a session's CID can make nodes store it, but cannot read it anywhere."""
     saved = {"session.json": b"{}", "interpreter.image": b"image", "pages/0": b"password"}
     async with blob_nodes(tmp_path, 2) as world:
         cid = await world.nodes[0].blobs.put(write_files(tmp_path / "saved", saved))

@@ -271,7 +271,7 @@ async def test_releasing_the_body_closes_the_connection(web, http):
 
 
 async def test_aborted_response_buffers_are_freed_without_gc(web, http):
-    """Large buffers are few objects, so the garbage collector would run only after hundreds of them."""
+    """The garbage collector counts objects, not bytes, so hundreds of large buffers could pile up."""
 
     async def endless(asked):
         async def pieces():

@@ -118,7 +118,7 @@ async def test_messages_missed_while_disconnected_are_counted():
 
 
 async def test_slow_node_loses_messages_without_blocking_others(monkeypatch):
-    """Its queue is bounded, and it learns how much it missed even if no message follows."""
+    """The slow node's queue is bounded, and it learns how much it missed even if no message follows."""
     monkeypatch.setattr(outbox, "MAX_QUEUED_BATCHES", 5)
     async with PubSubNetwork(3) as posts, listening(posts[1], posts[2], buffer=60_000) as (slow, good):
         gate = asyncio.Event()

@@ -32,7 +32,7 @@ def test_recorded_objects_become_immortal():
 
 
 def test_unexpected_instruction_leaves_memory_unchanged():
-    """The offsets belong to a different Python build."""
+    """This happens if the recorded offsets belong to a different Python build."""
     memory = bytearray(b"\1\0\0\0" * 100) + noted([16], [8])
     before = bytes(memory)
     assert make_immortal(memory) == 0

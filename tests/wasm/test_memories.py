@@ -75,7 +75,7 @@ async def test_out_of_bounds_read_traps(inside, isolation):
 
 
 def test_out_of_bounds_read_traps_in_ww_run(inside, tmp_path):
-    """Its code has no bounds checks either. A trap exits with 134, and a crash with a signal."""
+    """`ww run` compiles without bounds checks. A trap exits with 134, and a crash with a signal."""
     ran = []
     for number, source in enumerate([inside, *(reading(*place) for place in PLACES)]):
         path = tmp_path / f"{number}.wat"
@@ -203,7 +203,7 @@ def test_reused_memory_is_reset(pages, reserved):
 
 @pytest.mark.parametrize("isolation", ["shared", "process"])
 async def test_several_memories_share_one_limit(isolation):
-    """Each can grow into what the others leave."""
+    """Each memory can grow into the part of the limit that the others do not use."""
     source = b"""(module (memory $a 1) (memory $b 1) (func (export "_start")
       (if (i32.ne (memory.grow $a (i32.const 10)) (i32.const 1)) (then unreachable))
       (if (i32.ne (memory.grow $b (i32.const 4)) (i32.const 1)) (then unreachable))

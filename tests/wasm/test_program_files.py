@@ -45,7 +45,7 @@ async def test_unchanged_old_file_is_not_reread(tmp_path, monkeypatch):
 
 
 async def test_file_with_a_backdated_mtime_is_reloaded(tmp_path, monkeypatch):
-    """`cp -p` and archive tools do this."""
+    """`cp -p` and archive tools set the mtime to an earlier time."""
     path = tmp_path / "program.wat"
     path.write_bytes(exiting(3))
     os.utime(path, (1, 1))

@@ -166,7 +166,7 @@ def test_rate_limit_spaces_the_starts():
 
 
 def test_node_with_more_replicas_than_its_peers_delays_its_claims():
-    """A node with one replica yields the others to a node that has none, but never claims any."""
+    """A node with one replica waits for a peer that has none, although that peer never claims any."""
     copies = schedule(*(job(str(number)) for number in range(4)), spread_delay=0.5)
     copies.me = 7
     copies.on_lease_granted(7)

@@ -9,7 +9,7 @@ Invariants:
 2. Suspicion is local, and only triggers indirect probes. Death is reported once, and only after suspicion
    (test_silent_node_is_suspected_then_declared_dead).
 3. A delayed heartbeat counts from when it was sent, and never moves the last-heard time backwards
-   (test_old_heartbeat_delays_death_without_clearing_suspicion).
+   (test_delayed_heartbeat_postpones_removal_but_the_node_stays_suspected).
 4. A node that reports lag gets proportionally longer timeouts (test_lagging_node_gets_longer_timeouts).
 
 The named tests are in `tests/cluster/test_failure_detector.py`.

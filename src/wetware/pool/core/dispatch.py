@@ -12,7 +12,7 @@ Invariants:
 2. A node has capacity for `RUNS_PER_CPU` runs per CPU. A node that refused a run gets no other until one of
    its runs ends or `FULL_NODE_SECONDS` seconds pass (test_full_node_is_retried_when_it_has_capacity).
 3. A run is started at most `tries` times. An attempt that certainly never started on a lost node does not
-   count (test_only_possibly_started_runs_count_as_attempts).
+   count (test_run_that_never_started_does_not_count_as_an_attempt).
 4. A lost node gets no runs until it restarts or `LOST_NODE_SECONDS` seconds pass, because the cluster needs
    time to detect a frozen node (test_lost_node_is_avoided_until_it_restarts).
 5. A run fails after `MAX_REJECTIONS` rejections, counted at most once per second, by nodes that are

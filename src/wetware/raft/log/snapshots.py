@@ -12,7 +12,7 @@ A file::
 
     magic (8) | log id (16) | term (8) | index (8) | membership length (4) | membership | data | crc (4)
 
-Tests: `tests/raft/test_log_snapshots.py`.
+Tests: `test_log_durable.py`, `test_log_damage.py` and `test_log_disk.py` in `tests/raft/`.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ Invariants:
 2. An interrupted download is resumed, after its existing pieces have been verified.
 3. All files are created in a private folder, and no path in a manifest can escape it (`core/manifest.py`).
 
-All methods block on disk I/O. Tested in `tests/services/test_blob_copies.py`.
+All methods block on disk I/O. Tested in `tests/services/test_blob_files.py`.
 """
 
 from __future__ import annotations
