@@ -33,7 +33,7 @@ from wetware.host.process_capability import ProcessFacade, local_process_of
 from wetware.host.spawn_limits import effective_limits
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
-from wetware.services.volumes import requested_volumes
+from wetware.services.volumes import local_volumes
 from wetware.spawn.process_info import info_fields
 from wetware.spawn.wire import arguments_of, session_arguments
 from wetware.wasm.limits import DEFAULT
@@ -43,6 +43,7 @@ from wetware.wasm.loading.loader import NotRunnableError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from pathlib import Path
 
     from wetware.host.guest_sessions import Guests
     from wetware.host.process import Process
@@ -130,6 +131,20 @@ class ExecutorFacade(Executor_Server):
                 return await self._guests.loader.load_cached(source)
             return await self._guests.loader.load(source)
 
+    async def load_local(self, source: bytes | Path) -> Program:
+        """Load a program that this node has on the holder's behalf, with the limits of an uploaded one."""
+        self.check()
+        before = from_elsewhere.set(True)
+        try:
+            return await self._guests.loader.load(source)
+        finally:
+            from_elsewhere.reset(before)
+
+    @property
+    def guests(self) -> Guests:
+        """The manager of the node's processes."""
+        return self._guests
+
     @property
     def caller(self) -> Entry | None:
         """The local process that holds this capability, or None if a client or remote process holds it."""
@@ -196,7 +211,7 @@ class ExecutorFacade(Executor_Server):
 
         async def begin() -> ProcessFacade:
             program = await self._load(source)
-            isolated = await self._isolation_code(program, asked=False)
+            isolated = await self.isolation_code(program, asked=False)
             if self.root is None or not self.root.numbered:
                 return self._start(program, isolated, session, ppid, args)
             await self._start_lock.acquire()
@@ -230,7 +245,7 @@ class ExecutorFacade(Executor_Server):
         finally:
             self._start_lock.release()
 
-    async def _isolation_code(self, program: Program, *, asked: bool) -> WorkerCode | None:
+    async def isolation_code(self, program: Program, *, asked: bool) -> WorkerCode | None:
         """Return a program's code for an isolated worker process, or None if no isolation is needed.
 
         The children of an isolated process are always isolated. Otherwise a process could escape its
@@ -317,8 +332,8 @@ class ExecutorFacade(Executor_Server):
                     "the parent is a process of another node; create a link to that process instead"
                 )
             parent = under
-        volumes = await requested_volumes(request.dirs)
-        isolated = await self._isolation_code(program, asked=request.isolated)
+        volumes = await local_volumes([(one.path, one.volume) for one in request.dirs])
+        isolated = await self.isolation_code(program, asked=request.isolated)
         plan: SpawnPlan = {
             **cast("SpawnPlan", arguments_of(request, guests.inherited_outputs(self.root))),
             "program": program,

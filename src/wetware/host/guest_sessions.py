@@ -226,6 +226,7 @@ class Guests:
 
         The process gets the capabilities in `plan` and the given volumes.
         """
+        view.check()  # the account may have been revoked while its program was compiled
         client_session = view.client_session
         plan["by"] = view.caller
         if client_session is not None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from wetware.cluster.core.policy import AccountLimits
     from wetware.schema.core_capnp import Limits as WireLimits
 
-__all__ = ["effective_limits", "max_limits_for"]
+__all__ = ["effective_limits", "limits_within", "max_limits_for"]
 
 _LIMIT_NAMES: Final = tuple(limit.name for limit in fields(Limits))
 
@@ -44,6 +44,15 @@ def effective_limits(asked: WireLimits, allowed: Limits, *, strict: bool = False
     if asked._is_blank():  # noqa: SLF001 - the common case: skip reading nine fields
         return _default_limits(allowed)
     return _capped_limits(tuple([getattr(asked, name) for name in _LIMIT_NAMES]), allowed, strict=strict)
+
+
+@lru_cache(maxsize=64)
+def limits_within(asked: Limits, allowed: Limits) -> Limits:
+    """Return what the strict form of `effective_limits` returns for a request with the limits `asked`."""
+    values = (
+        0 if getattr(asked, name) == getattr(DEFAULT, name) else getattr(asked, name) for name in _LIMIT_NAMES
+    )
+    return _capped_limits(tuple(values), allowed, strict=True)
 
 
 @lru_cache(maxsize=64)

@@ -33,10 +33,9 @@ from wetware.schema.core_capnp import Volume_Server
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from wetware.schema.core_capnp import SpawnRequest_Directory
     from wetware.wasm.wasi.setup import Directory
 
-__all__ = ["DirectoriesInUse", "VolumeServer", "local_volume_of", "requested_volumes", "reserve_volume"]
+__all__ = ["DirectoriesInUse", "VolumeServer", "local_volume_of", "local_volumes", "reserve_volume"]
 
 MAX_DIRECTORIES: Final = 16
 """The maximum number of directories per process."""
@@ -151,8 +150,8 @@ class DirectoriesInUse:
         return ((process, given) for process, given in self._mounts.items() if process.reason is None)
 
 
-async def requested_volumes(directories: Sequence[SpawnRequest_Directory]) -> list[tuple[str, VolumeServer]]:
-    """Return the volumes that a spawn requests, with their guest paths.
+async def local_volumes(directories: Sequence[tuple[str, Any]]) -> list[tuple[str, VolumeServer]]:
+    """Return the volumes that a spawn requests, given the guest path and the capability of each.
 
     Raises:
         LocalError: a capability is not a volume of this node.
@@ -162,7 +161,7 @@ async def requested_volumes(directories: Sequence[SpawnRequest_Directory]) -> li
         raise LimitError(
             f"too many directories for one process (maximum {MAX_DIRECTORIES})", limit="directories"
         )
-    return [(one.path, await local_volume_of(one.volume)) for one in directories]
+    return [(path, await local_volume_of(volume)) for path, volume in directories]
 
 
 async def local_volume_of(capability: Any) -> VolumeServer:

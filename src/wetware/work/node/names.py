@@ -15,10 +15,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from wetware.capnp.rpc.vat import local
 from wetware.client.remote import RemoteNode
+from wetware.errors import LocalError
 from wetware.services.blobs.client import blobs_of
 from wetware.services.blobs.core.blob_cid import BlobCid
-from wetware.services.outbound.grants import HTTP
+from wetware.services.outbound.grants import HTTP, NETWORK
 from wetware.work.node.named_objects import DEFAULT_CALL_TIMEOUT_SECONDS, NamedObject
 
 if TYPE_CHECKING:
@@ -78,6 +80,15 @@ class AccountSession(RemoteNode):
         self.secret = partial(accounts.secret, account)
         self.http_with = partial(accounts.http, account)
 
+    async def spawn_run(self, program: Any, **spec: Any) -> Any:
+        """Start the process of a run, without RPC messages unless the policy has a leash on the executor."""
+        from wetware.host.direct_start import can_start_directly, start_directly  # clients import this module
+
+        executor = local(self.executor)
+        if can_start_directly(executor, spec):
+            return await start_directly(executor, program, spec)
+        return await super().spawn_run(program, **spec)
+
 
 async def resolve_spec(
     node: AccountSession,
@@ -89,6 +100,9 @@ async def resolve_spec(
     `number` is a function that returns a call's idempotency key, given the object's name and the call details
     that `NamedObject` passes. Raises `WetwareError` if the account lacks a named resource.
     """
+    # An account can write any record. These arguments would give it the node's network without a grant.
+    if forbidden := spec.keys() & NETWORK:
+        raise LocalError(f"durable work cannot take `{min(forbidden)}`: use `network=True` instead")
     found = {**spec}
     timeout = found.pop("patience", DEFAULT_CALL_TIMEOUT_SECONDS)
     held: dict[str, Any] = {

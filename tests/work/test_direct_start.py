@@ -1,0 +1,108 @@
+"""A node starts jobs without RPC messages, and the account's policy still applies to them."""
+
+import asyncio
+
+import pytest
+from tenant_cluster import SLEEPER, TENANT, tenant_cluster
+
+from wetware.cluster.core.policy import AccountLimits
+from wetware.errors import LimitError, RemoteError
+from wetware.host.direct_start import can_start_directly, start_directly
+from wetware.host.executor_capability import ExecutorFacade
+from wetware.process.reasons import Killed, Limit
+from wetware.wasm.limits import Limits
+from wetware.work.core.records import QueueConfig
+
+EMPTY = b'(module (memory (export "memory") 1) (func (export "_start")))'
+RUN = {"stdin": b"", "stdout": "pipe", "stderr": "pipe"}
+
+
+@pytest.fixture(autouse=True)
+def _prompt_worker(monkeypatch):
+    monkeypatch.setattr("wetware.work.extension.STORE_POLL_INTERVAL_SECONDS", 0.02)
+
+
+@pytest.fixture
+def requests(monkeypatch):
+    """The names of the processes that were requested through `Executor.spawn`."""
+    names, spawn = [], ExecutorFacade.spawn
+
+    async def counted(self, *, request, context):
+        names.append(request.name)
+        return await spawn(self, request=request, context=context)
+
+    monkeypatch.setattr(ExecutorFacade, "spawn", counted)
+    return names
+
+
+async def queue_with(user, program, **spec):
+    """Write the queue's record as any client could, without the checks of `use`."""
+    await user.node.work.put("q/use", QueueConfig(program, ".wat", spec).content())
+    return await user.client.jobs("q")
+
+
+async def test_job_starts_without_a_request_and_has_the_limits_of_its_account(tmp_path, requests):
+    async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ deadline = "50ms" }}') as cluster:
+        jobs = await queue_with(await cluster.login("ada"), SLEEPER)
+        await jobs.add(["a"])
+        assert [done.reason async for done in jobs.results()] == [Limit("deadline", 0.05, 0.05)]
+        assert requests == []
+
+
+async def test_job_belongs_to_its_account_and_ends_when_that_is_revoked(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
+        ada, bob, node = await cluster.login("ada"), await cluster.login("bob"), cluster.nodes[0]
+        await (await queue_with(ada, SLEEPER)).add(["a"])
+        while not (listed := await ada.node.ps()):  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.01)
+        assert (listed[0].name, listed[0].args, await bob.node.ps()) == ("job.wat", ("a",), [])
+        process = node.find(listed[0].pid)
+        node.guests.revoke(cluster.keys["ada"].peer, "revoked")
+        assert await process.monitor() == Killed()
+
+
+async def test_leash_on_the_executor_counts_the_starts_of_jobs(tmp_path):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        leash = f'{TENANT}\n[accounts."{cluster.keys["ada"].peer}".leash.exec]\nmax_calls = {{ spawn = 1 }}'
+        cluster.clusters[0].use_policy(cluster.policy(ada=leash))
+        jobs = await queue_with(await cluster.login("ada"), EMPTY)
+        await jobs.add(["a"])
+        assert [done.ok async for done in jobs.results()] == [True]
+        await jobs.add(["b"])
+        while (state := await jobs.state("b")).state != "failed" and not state.waiting:
+            assert state.state != "done"
+            await asyncio.sleep(0.01)
+        assert "spawn" in str(state.reason or state.waiting[0])
+
+
+@pytest.mark.parametrize("name", ["http", "tcp"])
+async def test_record_that_names_hosts_gets_no_network(tmp_path, name):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        jobs = await queue_with(await cluster.login("ada"), EMPTY, **{name: ["example.test:80"]})
+        await jobs.add(["a"])
+        [done] = [done async for done in jobs.results()]
+        assert f"cannot take `{name}`" in str(done.reason)
+
+
+async def test_direct_start_enforces_limits_and_a_revocation_during_the_load(tmp_path, monkeypatch):
+    async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
+        guests, ada = cluster.nodes[0].guests, cluster.keys["ada"].peer
+        executor = guests.tenant(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)
+        for unsupported in ({"executor": "all"}, {"stdout": "inherit"}, {"stdin": "inherit"}, {"name": 7}):
+            assert not can_start_directly(executor, RUN | unsupported)
+        with pytest.raises(LimitError, match="memory"):
+            await start_directly(executor, EMPTY, RUN | {"limits": Limits(memory=2 << 20)})
+        process = await start_directly(executor, SLEEPER, RUN)
+        assert process.fiber.limits.memory == 1 << 20
+        with pytest.raises(LimitError, match="processes"):
+            await start_directly(executor, SLEEPER, RUN)
+        load = guests.loader.load
+
+        async def revoking(source):
+            guests.revoke(ada, "no longer welcome")
+            await process.monitor()
+            return await load(source)
+
+        monkeypatch.setattr(guests.loader, "load", revoking)
+        with pytest.raises(RemoteError, match="no longer welcome"):
+            await start_directly(executor, SLEEPER, RUN)
