@@ -1,11 +1,11 @@
-"""Benchmark durable jobs against Celery tasks with redis-server.
+"""Benchmark durable jobs against pools, and against Celery tasks with redis-server.
 
-    python benchmarks/work.py [--quick]         # the extra `bench`, and Debian's redis-server
+    python benchmarks/work.py [rate] [loss] [--quick]       # the extra `bench`, and Debian's redis-server
 
 Each job doubles a number. Our jobs each run in their own sandbox. Celery's tasks run either directly in its
 worker processes or, for isolation, in one subprocess each. The variants alternate on the same CPUs with the
 same number of workers; compare the ratios. Jobs are stored on disk with one replica; Redis writes its log
-once per second.
+once per second. The CPU time of the node's event loop is the basis of `docs/capacity.md`.
 
 Then a busy node and a busy Celery worker are killed while another is available, and the time until their work
 restarts is measured. Celery waits for its visibility timeout, which defaults to an hour and is shortened
@@ -23,15 +23,19 @@ import tempfile
 import time
 from pathlib import Path
 
-import wetware
-from report import Report, median
+from report import Report, median  # first, because it selects the package
 from report import options as parse
+
+# isort: split
+import wetware
 from wetware.cluster.net.runtime_directory import RuntimeDirectory
 
 START = "from wetware.cli.main import main; main()"
 WORKERS = 2 * (os.cpu_count() or 1)
 JOBS, ROUNDS = 400, 7
 OURS, APART, PLAIN = "jobs of a cluster", "Celery, a subprocess a task", "Celery, plain tasks"
+LOCAL_POOL, REMOTE_POOL = "node.pool(), this process", "client.pool(), the same node"
+TARGETS = {LOCAL_POOL: ">= 0.7", REMOTE_POOL: "", APART: ">= 4", PLAIN: ">= 0.75"}
 TIMEOUT_SECONDS = 60
 VISIBILITY_TIMEOUT_SECONDS = 5
 """Seconds after which Redis redelivers a task to another worker."""
@@ -75,6 +79,11 @@ def cpu_time(processes):
             if int(fields[2]) in groups:
                 ticks += sum(map(int, fields[11:15]))
     return time.process_time() + ticks / os.sysconf("SC_CLK_TCK")
+
+
+def event_loop_time(pid):
+    """Return the CPU time of a process's main thread, which runs a node's event loop."""
+    return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
 
 
 def ended(process):
@@ -135,6 +144,11 @@ async def jobs_done(jobs, numbers):
     return found
 
 
+async def runs_done(pool, numbers):
+    """Run the same source in a pool for each number, and return the results."""
+    return [result.value async for result in pool.map("item * 2", numbers, concurrency=2 * WORKERS)]
+
+
 async def after_a_killed_node(client, nodes):
     """Kill one of three nodes that are running jobs. Return the seconds until its work restarts elsewhere."""
     jobs = await client.jobs("slow")
@@ -168,35 +182,43 @@ def after_a_killed_worker(celery, folder):
     return time.time() - began
 
 
-async def rates_of(client, celery, nodes, count, rounds, report):
+async def rates_of(client, local, celery, nodes, count, rounds, report):
     """Measure jobs per second and CPU time per job, alternating between the variants."""
-    jobs = await client.jobs("doubles")
+    jobs, local_pool, remote_pool = await client.jobs("doubles"), local.pool(), client.pool()
     kinds = {
         OURS: lambda numbers: jobs_done(jobs, numbers),
+        LOCAL_POOL: lambda numbers: runs_done(local_pool, numbers),
+        REMOTE_POOL: lambda numbers: runs_done(remote_pool, numbers),
         APART: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.apart, numbers),
         PLAIN: lambda numbers: asyncio.to_thread(celery.run, celery.tasks.plain, numbers),
     }
-    rates, costs = ({name: [] for name in kinds} for _ in range(2))
+    rates, costs, loop_costs = ({name: [] for name in kinds} for _ in range(3))
+    hosts = {OURS: nodes[0].pid, REMOTE_POOL: nodes[0].pid, LOCAL_POOL: os.getpid()}
     processes = [*nodes, celery.worker, celery.redis]
     for turn in range(rounds + 1):
         for name, do in kinds.items():
-            numbers = range(count if turn else 20)  # the first round is a warm-up
-            began, used = time.perf_counter(), cpu_time(processes)
+            # The first round is a warm-up. Subprocesses are so slow that a few give their rate.
+            numbers = range(20 if not turn else count // 5 if name == APART else count)
+            host = hosts.get(name, os.getpid())
+            used, looped, began = cpu_time(processes), event_loop_time(host), time.perf_counter()
             assert sorted(await do(numbers)) == [2 * number for number in numbers]
             if turn:
-                rates[name].append(count / (time.perf_counter() - began))
-                costs[name].append(1000 * (cpu_time(processes) - used) / count)
+                rates[name].append(len(numbers) / (time.perf_counter() - began))
+                loop_costs[name].append(1000 * (event_loop_time(host) - looped) / len(numbers))
+                costs[name].append(1000 * (cpu_time(processes) - used) / len(numbers))
     for name, values in rates.items():
         report.add(name, median(values), "jobs/s")
         report.add(f"{name}: processor time", median(costs[name]), "ms a job")
-    for name, target in ((APART, ">= 4"), (PLAIN, "")):
+        if name in hosts:
+            report.add(f"{name}: the node's event loop", median(loop_costs[name]), "ms a job")
+    for name, target in TARGETS.items():
         ratios = [mine / other for mine, other in zip(rates[OURS], rates[name], strict=True)]
         report.add(f"{OURS}, beside {name}", median(ratios), "times", target)
 
 
 async def main():
     chosen = parse(__doc__, ["rate", "loss"])
-    count, rounds = (100, 3) if chosen.quick else (JOBS, ROUNDS)
+    count, rounds = (200, 3) if chosen.quick else (JOBS, ROUNDS)
     report = Report("jobs that a cluster keeps")
     with tempfile.TemporaryDirectory() as place:
         folder = Path(place)
@@ -204,7 +226,8 @@ async def main():
         try:
             async with wetware.connect(ns="benchmark", runtime=RuntimeDirectory(folder)) as client:
                 if "rate" in chosen.parts:
-                    await rates_of(client, celery, nodes, count, rounds, report)
+                    async with wetware.Node() as local:
+                        await rates_of(client, local, celery, nodes, count, rounds, report)
                 if "loss" in chosen.parts:
                     nodes += [node(folder, "two"), node(folder, "three")]
                     await client.queues()

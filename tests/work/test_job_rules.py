@@ -12,6 +12,7 @@ from simulated_store import SimulatedStore
 
 import wetware.capnp.rpc.vat  # noqa: F401 - it makes capabilities of servers
 from wetware.errors import LimitError, LocalError
+from wetware.kv.core.transaction import Transaction
 from wetware.kv.internal_records import InternalRecords
 from wetware.kv.server import StoreService
 from wetware.process.reasons import Exited, Killed
@@ -26,6 +27,8 @@ from wetware.work.jobs import Jobs
 from wetware.work.node import job_runner, task_runner, timer_runners, worker
 from wetware.work.node.admission import clamp_limits
 from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.result_batches import MAX_DELAY_SECONDS
+from wetware.work.node.task_runner import MAX_CACHED_RECORD_BYTES
 from wetware.work.node.timer_runners import ExpiryRunner, ScheduleRunner
 from wetware.work.node.worker import Worker
 
@@ -40,8 +43,8 @@ class Policy:
         if account in self.denied:
             raise RefusedError("denied")
 
-    def check(self, account, spec):
-        self.recent_session(account)
+    def check_queue(self, queue, spec):
+        self.recent_session(queue.split("/")[1])
         return clamp_limits(Limits.of(spec.get("limits")), Limits())
 
 
@@ -252,8 +255,8 @@ async def test_running_a_job_takes_two_store_transactions(world):
     await jobs.use("1")
     revisions = []
     for key in "ab":  # the first job also pays for the node's lease
+        revisions.append(await world.records.revision() + 1)  # `add` is one transaction
         await jobs.add({key: 0})
-        revisions.append(await world.records.revision())
         await asyncio.sleep(1)
     assert await world.records.revision() - revisions[-1] == 2
 
@@ -306,3 +309,83 @@ async def test_state_of_a_delayed_job_has_its_start_time(world):
     await jobs.add(["now", "next"])
     await jobs.add(["later"], delay="1w")
     assert [round(job.due / 1e3) async for job in jobs.states()] == [1_000_605, 0, 0]
+
+
+def record_commits(world, before=None):
+    """Return a list that receives the time and the written keys of each transaction that is sent."""
+    sent, commit = [], world.store.commit
+
+    async def recorded(transaction):
+        keys = {key.removeprefix("\0work/ada/q/") for key in transaction.puts}
+        sent.append((asyncio.get_running_loop().time(), keys))
+        if before is not None:
+            await before(keys)
+        return await commit(transaction)
+
+    world.store.commit = recorded
+    return sent
+
+
+@simulated
+async def test_results_and_the_next_claim_are_sent_together_and_a_conflict_affects_one_job(world):
+    async def remove_first_job(keys):
+        if "done/a" in keys:
+            world.store.keyspace.commit(Transaction(deletes=("\0work/ada/q/job/a",)))
+
+    jobs = world.queue()
+    await jobs.use("1")
+    await jobs.add({"a": 1, "b": 1 + MAX_DELAY_SECONDS / 2, "c": 1, "d": 1})
+    sent = record_commits(world, remove_first_job)
+    world.node()
+    results = [done async for done in jobs.results()]
+    assert sorted(done.key for done in results) == ["b", "c", "d"]
+    assert len({done.version for done in results}) == 3
+    [moment] = [at for at, keys in sent if "done/a" in keys]
+    assert [keys for at, keys in sent if at == moment] == [
+        {"runs/a", "done/a"},
+        {"runs/b", "done/b"},
+        {"job/c", "runs/c", "job/d", "runs/d"},
+    ]
+
+
+@pytest.mark.parametrize(("backlog", "delay"), [({}, 0), ({"next": 0}, MAX_DELAY_SECONDS)])
+def test_result_waits_briefly_for_others_and_only_if_more_jobs_are_ready(backlog, delay):
+    async def scenario(world):
+        jobs = world.queue()
+        await jobs.use("1")
+        await jobs.add({"short": 1, "long": 100, **backlog})
+        sent = record_commits(world)
+        world.node()
+        done = await anext(jobs.results())
+        [moment] = [at for at, keys in sent if "done/short" in keys]
+        assert 1e9 + moment - done.attempts[0].ended == pytest.approx(delay, abs=1e-5)
+
+    simulate(scenario)
+
+
+@simulated
+async def test_claim_that_arrives_after_the_lease_has_expired_uses_no_attempt(world):
+    async def expire_lease_once(keys):
+        if "job/a" in keys and not expired:
+            expired.extend(world.store.leases)
+            world.store.keyspace.end(expired)
+
+    jobs, expired = world.queue(), []
+    await jobs.use("1")
+    await jobs.add({"a": 0})
+    record_commits(world, expire_lease_once)
+    world.node()
+    assert [(done.ok, done.begun) async for done in jobs.results()] == [(True, 1)]
+    assert expired
+
+
+@simulated
+async def test_jobs_with_small_and_large_records_are_claimed_together(world):
+    jobs = world.queue()
+    await jobs.use("1")
+    await jobs.add({"small": 0})
+    await world.records.put("work/ada/q/job/large", Job(item=0).content() + b" " * MAX_CACHED_RECORD_BYTES)
+    sent = record_commits(world)
+    world.node()
+    assert {done.key: done.ok async for done in jobs.results()} == {"small": True, "large": True}
+    assert any({"job/small", "job/large"} <= keys for _, keys in sent)

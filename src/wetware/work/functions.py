@@ -73,6 +73,7 @@ if TYPE_CHECKING:
     from wetware.wasm.limits import Limits
     from wetware.work.access import Access
     from wetware.work.core.waiting import WaitingReason
+    from wetware.work.job_types import Attempt
 
 __all__ = ["FunctionSpec", "FunctionState", "Functions"]
 
@@ -138,8 +139,10 @@ class _Results(QueueRecords):
     _results = RESULT_PREFIX
     _attempts = ATTEMPTS_PREFIX
 
-    async def _load_result(self, key: str, version: int, content: bytes) -> JobResult:
-        return await super()._load_result(key, version, FunctionOutcome.read(content).result)
+    async def _load_result(
+        self, key: str, version: int, content: bytes, attempts: tuple[Attempt, ...] = ()
+    ) -> JobResult:
+        return await super()._load_result(key, version, FunctionOutcome.read(content).result, attempts)
 
 
 class Functions:

@@ -17,7 +17,14 @@ if TYPE_CHECKING:
 
     from wetware.kv.core.transaction import Item
 
-__all__ = ["read_attempt_history", "read_attempts", "read_result", "read_retention", "read_state"]
+__all__ = [
+    "read_attempt_history",
+    "read_attempts",
+    "read_result",
+    "read_result_and_blob",
+    "read_retention",
+    "read_state",
+]
 
 
 def read_retention(use: Item | None) -> float | None:
@@ -75,11 +82,26 @@ def read_state(item: Item, runs: Item | None, reasons: Iterable[WaitingReason]) 
 
 def read_result(key: str, version: int, content: bytes) -> JobResult:
     """Decode a result, without the parts that are stored as a blob."""
+    return read_result_and_blob(key, version, content)[0]
+
+
+def read_result_and_blob(
+    key: str, version: int, content: bytes, attempts: tuple[Attempt, ...] = ()
+) -> tuple[JobResult, str]:
+    """Decode a result. Also return the CID of the blob with its large parts, or "" if it has none."""
     key = key.partition("/")[2]
     try:
         fields = unpack(content)
-        fields.pop("large", "")
-        return JobResult(key=key, version=version, **fields)
+        large = fields.pop("large", "")
+        return JobResult(key=key, version=version, attempts=attempts, **fields), large
     except (WetwareError, ValueError, TypeError, LookupError, AttributeError) as error:
         reason = Trapped(f"the result cannot be read: {error}")  # one record must not fail a whole listing
-        return JobResult(key=key, version=version, begun=0, stdout_bytes=b"", stderr_bytes=b"", reason=reason)
+        return JobResult(
+            key=key,
+            version=version,
+            begun=0,
+            stdout_bytes=b"",
+            stderr_bytes=b"",
+            reason=reason,
+            attempts=attempts,
+        ), ""

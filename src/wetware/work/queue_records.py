@@ -15,15 +15,14 @@ from wetware.kv.client import Store, item_of
 from wetware.kv.core.transaction import CompactedError, Item
 from wetware.work.core.records import ATTEMPT_HISTORY_PREFIX, DONE_PREFIX, JOB_PREFIX
 from wetware.work.core.waiting import WAITING_PREFIX, WaitingReason
-from wetware.work.job_records import read_attempts, read_result
+from wetware.work.job_records import read_attempts, read_result_and_blob
 from wetware.work.node.names import content_of
-from wetware.work.results import unpack
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
 
     from wetware.work.access import Access
-    from wetware.work.job_types import JobResult
+    from wetware.work.job_types import Attempt, JobResult
 
 __all__ = ["QueueRecords"]
 
@@ -142,10 +141,12 @@ class QueueRecords:
                     if len(unfinished) > _BATCHING_THRESHOLD > len(events):
                         await asyncio.sleep(_BATCHING_DELAY_SECONDS)
 
-    async def _load_result(self, key: str, version: int, content: bytes) -> JobResult:
+    async def _load_result(
+        self, key: str, version: int, content: bytes, attempts: tuple[Attempt, ...] = ()
+    ) -> JobResult:
         """Decode a result, and fetch its value, images and files if they are stored as a blob."""
-        result = read_result(key, version, content)
-        if result.begun and (cid := unpack(content).get("large")):
+        result, cid = read_result_and_blob(key, version, content, attempts)
+        if cid:
             found = plain_data.decode(await self._access.blobs(partial(content_of, cid)))
             return replace(
                 result, value=found["value"], display=found["display"], files=found.get("files", {})
@@ -153,6 +154,4 @@ class QueueRecords:
         return result
 
     async def _with_attempts(self, done: Item, runs: Item | None) -> JobResult:
-        result = await self._load_result(done.key, done.version, done.value)
-        attempts = read_attempts(runs, done.version)
-        return replace(result, attempts=attempts) if attempts else result
+        return await self._load_result(done.key, done.version, done.value, read_attempts(runs, done.version))

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from wetware.base import plain_data
 from wetware.capnp.wire.framing import frame
 from wetware.errors import LocalError, WetwareError
-from wetware.process.reasons import Limit
+from wetware.process.reasons import Exited, Limit
 from wetware.schema.process_capnp import ExitReason as WireReason
 from wetware.services.blobs.core.blob_cid import BlobCid
 from wetware.spawn.process_info import reason_fields, reason_of
@@ -43,6 +43,21 @@ _FORMAT_WITH_BLOBS: Final = 3
 """The format numbers of results with images and with blobs. Older versions reject these formats."""
 
 
+def _encode_reason(reason: ExitReason) -> bytes:
+    return bytes(frame(WireReason.new(**reason_fields(reason))))
+
+
+_SUCCESS: Final = Exited(0)
+_ENCODED_SUCCESS: Final = _encode_reason(_SUCCESS)
+
+
+def _is_small(value: Any, *others: object) -> bool:
+    """Return True if a result obviously fits into its record, so that its size need not be measured."""
+    if any(others):
+        return False
+    return value is None or isinstance(value, float) or (isinstance(value, int) and value.bit_length() <= 64)
+
+
 def pack(
     reason: ExitReason,
     item: Any,
@@ -64,17 +79,18 @@ def pack(
     `large` is the CID of the blob from `encode_overflow`. An item that is stored as a blob is passed as a
     `BlobCid`.
     """
-    if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
-        value, display, reason = None, (), Limit("value", size, MAX_INLINE_BYTES)
-    elif display and (size := size + len(plain_data.encode(display))) > MAX_INLINE_BYTES:
-        display, reason = (), Limit("value", size, MAX_INLINE_BYTES)
+    if not _is_small(value, display):
+        if (size := len(plain_data.encode(value, large_numbers=True))) > MAX_INLINE_BYTES:
+            value, display, reason = None, (), Limit("value", size, MAX_INLINE_BYTES)
+        elif display and (size := size + len(plain_data.encode(display))) > MAX_INLINE_BYTES:
+            display, reason = (), Limit("value", size, MAX_INLINE_BYTES)
     blobs = {"large": large} if large else {}
     if isinstance(item, BlobCid):
         blobs["large_item"] = str(item)
     return plain_data.encode(
         {
             "form": _FORMAT_WITH_BLOBS if blobs else _FORMAT_WITH_DISPLAY if display else RECORD_FORMAT,
-            "reason": bytes(frame(WireReason.new(**reason_fields(reason)))),
+            "reason": _ENCODED_SUCCESS if reason == _SUCCESS else _encode_reason(reason),
             "item": None if isinstance(item, BlobCid) else item,
             **blobs,
             "begun": begun,
@@ -99,6 +115,8 @@ def encode_overflow(
 
     Return empty bytes if they are small enough to be stored in the result's record.
     """
+    if _is_small(value, display, files):
+        return b""
     parts = {"value": value, "display": display, **({"files": files} if files else {})}
     content = plain_data.encode(parts, large_numbers=True)
     return content if len(content) > MAX_INLINE_BYTES else b""
@@ -159,4 +177,6 @@ def unpack(content: bytes) -> dict[str, Any]:
         raise LocalError("the result was written by a later version of wetware: upgrade to read it")
     if large_item := found.pop("large_item", ""):
         found["item"] = BlobCid.parse(large_item)
-    return {**found, "reason": reason_of(WireReason.read(found["reason"]), "")}
+    encoded = found["reason"]
+    found["reason"] = _SUCCESS if encoded == _ENCODED_SUCCESS else reason_of(WireReason.read(encoded), "")
+    return found

@@ -265,6 +265,10 @@ class RecordKey(NamedTuple):
         """Return the key in the store."""
         return f"{self.queue}{self.kind}{self.key}"
 
+    def sibling(self, kind: str) -> str:
+        """Return the store key of the record of another kind that belongs to the same task."""
+        return f"{self.queue}{kind}{self.key}"
+
     @property
     def number(self) -> int:
         """The key as an integer. Raises `LocalError` if it is not one."""

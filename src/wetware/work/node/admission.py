@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from wetware.errors import LocalError, WetwareError
 from wetware.host.spawn_limits import max_limits_for
@@ -53,6 +53,14 @@ def clamp_limits(asked: Limits, allowed: Limits) -> Limits:
     return limits
 
 
+class _RecentSession(NamedTuple):
+    """A session that jobs share, and the arguments and limits of the queues that were admitted with it."""
+
+    session: AccountSession
+    policy_revision: int
+    admitted: dict[str, tuple[Mapping[str, Any], Limits]]
+
+
 class Admission:
     """Decides whether this node accepts a piece of work, based on its account and its arguments.
 
@@ -65,12 +73,12 @@ class Admission:
     def __init__(self, accounts: Accounts) -> None:
         self._accounts = accounts
         self._revoked: dict[tuple[str, int], str] = {}
-        self._cached_sessions: dict[str, AccountSession] = {}
+        self._recent: dict[str, _RecentSession] = {}
 
     def revoke(self, account: PeerId, why: str) -> None:
         """Refuse the work of an account until the policy is reloaded."""
         self._revoked[str(account), self._accounts.policy_revision] = why
-        self._cached_sessions.pop(str(account), None)
+        self._recent.pop(str(account), None)
 
     def session(self, account: str) -> AccountSession:
         """Return a new session of an account."""
@@ -85,12 +93,22 @@ class Admission:
 
     def recent_session(self, account: str) -> AccountSession:
         """Return a session for an account. The same session may be reused for other jobs."""
-        if account not in self._cached_sessions:
-            self._cached_sessions[account] = self.session(account)
-            asyncio.get_running_loop().call_later(
-                SESSION_REUSE_SECONDS, self._cached_sessions.pop, account, None
-            )
-        return self._cached_sessions[account]
+        return self._recent_session(account).session
+
+    def _recent_session(self, account: str) -> _RecentSession:
+        recent, revision = self._recent.get(account), self._accounts.policy_revision
+        if recent is None or recent.policy_revision != revision:
+            recent = self._recent[account] = _RecentSession(self.session(account), revision, {})
+            asyncio.get_running_loop().call_later(SESSION_REUSE_SECONDS, self._recent.pop, account, None)
+        return recent
+
+    def check_queue(self, queue: str, spec: Mapping[str, Any]) -> Limits:
+        """Like `check`, but reuse the outcome while the queue's `spec`, the policy and the session last."""
+        account = queue.split("/")[1]
+        admitted = self._recent_session(account).admitted
+        if queue not in admitted or admitted[queue][0] is not spec:
+            admitted[queue] = spec, self.check(account, spec)
+        return admitted[queue][1]
 
     def check(self, account: str, spec: Mapping[str, Any]) -> Limits:
         """Check that this node grants everything that the stored arguments need.

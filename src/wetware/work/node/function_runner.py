@@ -217,12 +217,12 @@ class FunctionRunner(TaskRunner[Function]):
     async def check_task(self, place: RecordKey, task: Function) -> None:
         admission = self.worker.admission
         if admission is not None and not self.is_cancelled(place, task):
-            given = await self.worker.read(str(place._replace(kind=DEFINITION_PREFIX)))
+            given = await self.worker.read(place.sibling(DEFINITION_PREFIX))
             if given is not None:
                 admission.check(place.account, FunctionDefinition.read(given.value).spec)
 
     async def prepare_claim(self, place: RecordKey, task: Function) -> Claim:
-        key = str(place._replace(kind=ATTEMPTS_PREFIX))
+        key = place.sibling(ATTEMPTS_PREFIX)
         needed = task.turn or task.begun or tracing.is_enabled()  # a new record has only the trace link
         runs = mark_lost_attempts(read_stored_attempts(await self.worker.read(key) if needed else None))
         number = runs.attempts[-1][0] + 1 if runs.attempts else task.turn + 1

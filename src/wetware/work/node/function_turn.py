@@ -137,7 +137,7 @@ class FunctionTurn:
         self._state = State()
         self._runs = AttemptHistory()
         self._traced: TracedSpan | None = None
-        self._attempts_key = str(place._replace(kind=ATTEMPTS_PREFIX))
+        self._attempts_key = place.sibling(ATTEMPTS_PREFIX)
         self._last_wait = task.waits
         self._cancel_deadline = math.inf  # finite once the cancellation was delivered
 
@@ -275,9 +275,9 @@ class FunctionTurn:
     async def _read(self) -> None:
         """Load the function's attempts, source and arguments, and its last saved state."""
         self._runs = read_stored_attempts(await self._worker.read(self._attempts_key))
-        if (found := await self._worker.read(str(self._place._replace(kind=DEFINITION_PREFIX)))) is not None:
+        if (found := await self._worker.read(self._place.sibling(DEFINITION_PREFIX))) is not None:
             self._definition = FunctionDefinition.read(found.value)
-        if (found := await self._worker.read(str(self._place._replace(kind=STATE_PREFIX)))) is not None:
+        if (found := await self._worker.read(self._place.sibling(STATE_PREFIX))) is not None:
             self._state = State.read(found.value)
 
     async def _begin(self, python: Session) -> Result:
@@ -393,7 +393,7 @@ class FunctionTurn:
         )
         task = self._task.suspended(report, time.time(), self._last_wait)
         state_key, state = (
-            str(self._place._replace(kind=STATE_PREFIX)),
+            self._place.sibling(STATE_PREFIX),
             replace(self._state, cid=cid).content(),
         )
         stored, early = self._runner.answers(self._place, task)
@@ -490,7 +490,7 @@ class FunctionTurn:
             name=place.key,
         )
         expect = {str(place): self._version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
-        gone = [str(place._replace(kind=kind)) for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)]
+        gone = [place.sibling(kind) for kind in (FUNCTION_PREFIX, DEFINITION_PREFIX, STATE_PREFIX)]
         gone.append(f"{place.queue}{CANCEL_PREFIX}{place.key}/{self._task.start_id}")
         error = "" if whole.ok else error_text(reason, "" if result is None else result.stderr)
         if self._traced is not None:
@@ -498,7 +498,7 @@ class FunctionTurn:
         runs = mark_lost_attempts(self._runs) if free else end_attempt(self._runs, error, time.time())
         # `results` expects the attempts to precede the result.
         put = {self._attempts_key: runs.content()}
-        put[str(place._replace(kind=RESULT_PREFIX))] = FunctionOutcome(content, time.time()).content()
+        put[place.sibling(RESULT_PREFIX)] = FunctionOutcome(content, time.time()).content()
         if await self._worker.write_when_possible(expect, put, gone, blobs):
             # No further answer can be written now. If this node dies here, `remove` deletes the leftovers.
             await self._worker.clear(f"{place.queue}{ANSWER_PREFIX}{place.key}/")

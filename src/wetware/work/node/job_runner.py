@@ -54,6 +54,7 @@ from wetware.work.node.attempts import (
     start_attempt,
 )
 from wetware.work.node.names import content_of, probe_capacity, resolve_spec
+from wetware.work.node.result_batches import ResultBatches
 from wetware.work.node.task_runner import Claim, TaskRunner
 from wetware.work.results import PackedResult, pack, pack_result
 from wetware.work.trace_links import task_span
@@ -102,6 +103,7 @@ class JobRunner(TaskRunner[Job]):
         self._session = session
         self._queue_programs: dict[str, dict[str, QueueConfig]] = {}
         self._writing_results: set[RecordKey] = set()
+        self._batches = ResultBatches()
         self._runs: dict[RecordKey, AttemptHistory] = {}  # of the jobs that this node claims or runs
 
     @property
@@ -124,7 +126,7 @@ class JobRunner(TaskRunner[Job]):
 
     def check_queue(self, queue: str) -> None:
         if self.worker.admission is not None and (use := self._queue_program(queue)) is not None:
-            self.worker.admission.check(queue.split("/")[1], use.spec)
+            self.worker.admission.check_queue(queue, use.spec)
 
     def on_task(self, place: RecordKey, task: Job | None, version: int) -> None:
         super().on_task(place, task, version)
@@ -137,17 +139,18 @@ class JobRunner(TaskRunner[Job]):
 
     async def _stored_attempts(self, place: RecordKey, task: Job) -> AttemptHistory:
         """Return the previous attempts of a job."""
-        needed = task.begun or tracing.is_enabled()  # before the first attempt, it has only the trace link
-        stored = read_stored_attempts(
-            await self.worker.read(str(place._replace(kind=ATTEMPT_HISTORY_PREFIX))) if needed else None
-        )
+        if (
+            not task.begun and not tracing.is_enabled()
+        ):  # before the first attempt, it has only the trace link
+            return AttemptHistory([], task.priority, task.files)
+        stored = read_stored_attempts(await self.worker.read(place.sibling(ATTEMPT_HISTORY_PREFIX)))
         attempts = [each for each in stored.attempts if each[0] <= task.begun]
         return mark_lost_attempts(AttemptHistory(attempts, task.priority, task.files, stored.trace))
 
     async def prepare_claim(self, place: RecordKey, task: Job) -> Claim:
         runs, claim = await self._stored_attempts(place, task), await super().prepare_claim(place, task)
         runs = self._runs[place] = start_attempt(runs, task.begun + 1, self.worker.name, time.time())
-        claim.put[str(place._replace(kind=ATTEMPT_HISTORY_PREFIX))] = runs.content()
+        claim.put[place.sibling(ATTEMPT_HISTORY_PREFIX)] = runs.content()
         return claim
 
     def forget(self) -> None:
@@ -222,6 +225,8 @@ class JobRunner(TaskRunner[Job]):
         packed = await pack_result(
             result, _item_of(task), begun=task.begun, blobs=lambda: blobs_of(node.session), name=place.key
         )
+        unwritten = len(self.running) + len(self.claiming) - len(self._writing_results)
+        await self._batches.join(unwritten, backlog=self.schedule.has_ready)
         await self._end(place, version, task, packed, runs)
 
     async def _prepare(
@@ -229,7 +234,7 @@ class JobRunner(TaskRunner[Job]):
     ) -> tuple[AccountSession, QueueConfig, Any]:
         """Return the account's session, the program with this job's limits and files, and the job's item."""
         if self.worker.admission is not None:
-            limits = self.worker.admission.check(place.account, use.spec)
+            limits = self.worker.admission.check_queue(place.queue, use.spec)
             use = replace(use, spec={**use.spec, "limits": limits})
         node, item = self._session(place.account), task.item
         if task.large:
@@ -285,10 +290,10 @@ class JobRunner(TaskRunner[Job]):
         free: int = 0,
     ) -> None:
         """Replace a job's record with the job's result, provided that the record still has this version."""
-        done, old = str(place._replace(kind=DONE_PREFIX)), str(place._replace(kind=EXPIRY_PREFIX))
+        done, old = place.sibling(DONE_PREFIX), place.sibling(EXPIRY_PREFIX)
         expect = {str(place): version, **({f"{LEASE_HOLDER_PREFIX}{free}": 0} if free else {})}
-        put = {str(place._replace(kind=ATTEMPT_HISTORY_PREFIX)): runs.content(), done: result.content}
-        delete = [str(place), str(place._replace(kind=ITEM_BLOB))]
+        put = {place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content(), done: result.content}
+        delete = [str(place), place.sibling(ITEM_BLOB)]
         if (use := self._queue_program(place.queue)) is not None and use.keep:
             put[old] = Task(due=time.time() + use.keep).content()
         else:
@@ -333,7 +338,7 @@ class JobRunner(TaskRunner[Job]):
         )
 
     async def _write(self, place: RecordKey, version: int, job: Job, runs: AttemptHistory) -> None:
-        put = {str(place): job.content(), str(place._replace(kind=ATTEMPT_HISTORY_PREFIX)): runs.content()}
+        put = {str(place): job.content(), place.sibling(ATTEMPT_HISTORY_PREFIX): runs.content()}
         await self.worker.write_when_possible({str(place): version}, put)
 
 

@@ -46,6 +46,8 @@ FIRST_HOLD_SECONDS: Final = 1.0
 MAX_HOLD_SECONDS: Final = 60.0
 MAX_REASON_LENGTH: Final = 1000
 MAX_CONCURRENT_PROBES: Final = 4
+MAX_CACHED_RECORD_BYTES: Final = 512
+"""The size up to which a task's record is kept in memory, so that claiming the task needs no read."""
 
 
 @dataclass(slots=True)
@@ -97,6 +99,7 @@ class TaskRunner(ABC, Generic[T]):
         self.running: dict[tuple[RecordKey, int], asyncio.Task[None]] = {}
         self.wakeup = asyncio.Event()
         self._slots = room
+        self._small_records: dict[RecordKey, tuple[int, bytes]] = {}
         self._holds: dict[RecordKey, _Hold] = {}
         self._probe_slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
         self._load = CpuLoad()
@@ -240,6 +243,7 @@ class TaskRunner(ABC, Generic[T]):
         """Drop all cached records before they are loaded again. Running tasks continue."""
         self.schedule = Schedule()
         self.claiming.clear()
+        self._small_records.clear()
 
     def on_synced(self) -> None:
         """Handle the end of the initial load, or of the reload after `forget`."""
@@ -250,11 +254,20 @@ class TaskRunner(ABC, Generic[T]):
             if place.kind != self.kind:
                 self.on_record(place, value, version)
             else:
+                if value is not None and len(value) <= MAX_CACHED_RECORD_BYTES:
+                    self._small_records[place] = version, value
+                else:
+                    self._small_records.pop(place, None)
                 self.on_task(place, None if value is None else self.read(value), version)
         except Exception as error:  # noqa: BLE001 - one record must not stop the work on all others
             _log.warning("%s: %s", place, error if isinstance(error, LocalError) else repr(error))
             self.claiming.discard(place)
             self.schedule.remove(place)
+
+    def cached_record(self, choice: ClaimCandidate) -> bytes | None:
+        """Return the record of a chosen task as the watch delivered it, or None if it has to be read."""
+        version, content = self._small_records.get(choice.place, (0, None))
+        return content if version == choice.version else None
 
     def read(self, content: bytes) -> T:
         """Decode the record of a task. Raises `LocalError`."""

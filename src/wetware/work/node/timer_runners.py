@@ -81,5 +81,5 @@ class ExpiryRunner(_TimerRunner[Task]):
     def claim(self, place: RecordKey, task: Task) -> tuple[dict[str, bytes], list[str]]:
         return {}, [
             str(place),
-            *(str(place._replace(kind=kind)) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX)),
+            *(place.sibling(kind) for kind in (DONE_PREFIX, ATTEMPT_HISTORY_PREFIX)),
         ]

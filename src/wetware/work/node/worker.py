@@ -56,7 +56,7 @@ LEASE_CHECK_INTERVAL_SECONDS: Final = 1.0
 """How often the node checks that it still has its lease."""
 MAX_FULL_STORE_DELAY_SECONDS: Final = 30.0
 MAX_TASKS_PER_CLAIM: Final = MAX_KEYS // 8
-"""The maximum number of tasks in one claim, which uses up to eight keys for each."""
+"""The maximum number of tasks in one claim, which uses up to seven keys for each, and one for the lease."""
 
 _log = logging.getLogger("wetware.jobs")
 
@@ -100,12 +100,17 @@ class Worker:
         self.name = name
         self._draining = False
         self._lease: HeldLease | None = None
+        self._holder_version = 0  # of the record that names this node as the holder of its lease
         self._waiting_records: dict[str, bytes] = {}
         self._unwritten_keys: set[str] = set()
         self._waiting_records_changed = asyncio.Event()
         self._held = contextlib.AsyncExitStack()
         self._lease_lock = asyncio.Lock()
         self._runners = [make(self) for make in kinds]
+        self._followers: dict[str, list[TaskRunner[Any]]] = {}  # by the kind of record
+        for runner in self._runners:
+            for kind in dict.fromkeys((runner.kind, *runner.follows)):
+                self._followers.setdefault(kind, []).append(runner)
         self._random = random.Random()  # noqa: S311 - not used for security
 
     async def run(self) -> None:
@@ -191,7 +196,8 @@ class Worker:
         async with self._lease_lock:  # all kinds of tasks share one lease
             if not self.mine:
                 lease = await self._held.enter_async_context(self._store.lease(LEASE_SECONDS))
-                await self._store.put(f"{LEASE_HOLDER_PREFIX}{lease.number}", self.name, lease=lease)
+                key = f"{LEASE_HOLDER_PREFIX}{lease.number}"
+                self._holder_version = await self._store.put(key, self.name, lease=lease)
                 self.mine, self._lease = lease.number, lease
 
     async def _monitor_lease(self) -> None:
@@ -239,10 +245,12 @@ class Worker:
                 for runner in self._runners:
                     runner.on_synced()
                 self._wake()
-                async for key, value, version in self._store.watch(since=since):
-                    if value is None and key == f"{LEASE_HOLDER_PREFIX}{self.mine}":
-                        raise _LeaseLostError("this node's lease has expired")
-                    self._dispatch_change(key, value, version)
+                while True:
+                    events, since = await self._store.changes("", since)
+                    for key, value, version in events:
+                        if value is None and key == f"{LEASE_HOLDER_PREFIX}{self.mine}":
+                            raise _LeaseLostError("this node's lease has expired")
+                        self._dispatch_change(key, value, version)
             except (BrokenError, ClosedError, CompactedError):
                 await asyncio.sleep(RETRY_DELAY_SECONDS)
 
@@ -261,12 +269,11 @@ class Worker:
             return
         if (place := RecordKey.parse(key)) is not None:
             self.quota.record_change(place, value)
-            for runner in self._runners:
+            for runner in self._followers.get(place.kind, ()):
                 if created and place.kind == runner.kind:
                     runner.schedule.set_created_version(place, created)
-                if place.kind == runner.kind or place.kind in runner.follows:
-                    runner.on_change(place, value, version)
-                    runner.wakeup.set()
+                runner.on_change(place, value, version)
+                runner.wakeup.set()
 
     # --- claiming
     async def _work(self, runner: TaskRunner[Any]) -> None:
@@ -326,12 +333,11 @@ class Worker:
         """
         wanted: dict[str, tuple[ClaimCandidate, Claim]] = {}
         size = 0
-        for item in await self._items(choices):
-            choice = next(each for each in choices if str(each.place) == item.key)
-            if item.version != choice.version or size > MAX_TRANSACTION // 2:
-                continue
+        for choice, content in await self._records(runner, choices):
+            if size > MAX_TRANSACTION // 2:
+                break
             try:
-                task = runner.read(item.value)
+                task = runner.read(content)
                 if choice.last:
                     await runner.give_up(choice, task)
                     continue
@@ -345,12 +351,15 @@ class Worker:
                 continue
             size += sum(len(value) + 4 * len(key) for key, value in claim.put.items())
             if not wanted or size <= MAX_TRANSACTION // 2:
-                wanted[item.key] = choice, claim
+                wanted[str(choice.place)] = choice, claim
+        own_key = f"{LEASE_HOLDER_PREFIX}{self.mine}"
         while wanted:
             expect = {key: choice.version for key, (choice, _) in wanted.items()}
             expect |= {
                 f"{LEASE_HOLDER_PREFIX}{choice.holder}": 0 for choice, _ in wanted.values() if choice.holder
             }
+            # A claim that is delayed until the lease has expired would use up an attempt that never starts.
+            expect[own_key] = self._holder_version
             puts = {key: value for _, claim in wanted.values() for key, value in claim.put.items()}
             deletes = [key for _, claim in wanted.values() for key in claim.delete]
             turns = {
@@ -364,6 +373,8 @@ class Worker:
             if outcome:
                 return len(wanted)
             versions = {item.key: item.version for item in outcome.found}
+            if versions.get(own_key) != self._holder_version:
+                raise _LeaseLostError("this node's lease has expired")
             wanted = {
                 key: (choice, claim)
                 for key, (choice, claim) in wanted.items()
@@ -375,6 +386,16 @@ class Worker:
                 )
             }
         return 0
+
+    async def _records(
+        self, runner: TaskRunner[Any], choices: list[ClaimCandidate]
+    ) -> list[tuple[ClaimCandidate, bytes]]:
+        """Return the chosen tasks with their records, except those that are known to have changed."""
+        found = {choice: runner.cached_record(choice) for choice in choices}
+        if large := [choice for choice, content in found.items() if content is None]:
+            read = {(item.key, item.version): item.value for item in await self._items(large)}
+            found |= {choice: read.get((str(choice.place), choice.version)) for choice in large}
+        return [(choice, content) for choice, content in found.items() if content is not None]
 
     async def _filter_unclaimed_tasks(self, choices: list[ClaimCandidate]) -> list[ClaimCandidate]:
         """Return the chosen tasks that no node has claimed, judging by their record versions."""
