@@ -89,8 +89,10 @@ class RemoteWorkMethods(WorkMethods):
         return ClientAccess(self)
 
     async def _checked_access(self) -> Access:
+        from wetware.work.core.records import JOBS
+
         async def check(node: RemoteNode) -> None:
-            node.capability("jobs")
+            node.capability(JOBS)
 
         await self.repeat(check)
         return self._work_access()
@@ -99,6 +101,7 @@ class RemoteWorkMethods(WorkMethods):
     def secrets(self) -> Secrets:
         """The account's secrets, which its jobs, services and functions refer to by name."""
         from wetware.schema.secrets_capnp import Secrets as SecretsClient
+        from wetware.work.node.secret_store import SECRETS
         from wetware.work.secrets import Secrets
 
-        return Secrets(lambda ask: self.repeat(lambda node: ask(node.capability("secrets", SecretsClient))))
+        return Secrets(lambda ask: self.repeat(lambda node: ask(node.capability(SECRETS, SecretsClient))))

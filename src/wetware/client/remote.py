@@ -23,7 +23,6 @@ import asyncio
 import contextlib
 import logging
 import os
-import re
 from collections.abc import Mapping
 from dataclasses import asdict
 from pathlib import Path
@@ -332,6 +331,7 @@ class RemoteNode(RemoteWorkMethods):
 
     async def _reserve(self, serve: str | Serve | None) -> Site:
         """Reserve a listening address on the node."""
+        from wetware.serving.core.addresses import command_that_grants
         from wetware.serving.settings import Serve
 
         settings = serve if isinstance(serve, Serve) else Serve(str(serve))
@@ -339,8 +339,7 @@ class RemoteNode(RemoteWorkMethods):
         if not granted:
             raise LocalError(
                 f"{self.name} does not allow this account to serve on any address; "
-                "its operator can allow one with "
-                f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
+                f"its operator can allow one with `{command_that_grants(settings.address)}`"
             )
         addresses = granted[0]._as(Addresses)  # noqa: SLF001 - casts the capability
         return (await self.ask(addresses.reserve(how=Serving.new(**asdict(settings))))).site

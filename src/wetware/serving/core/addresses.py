@@ -19,7 +19,7 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-__all__ = ["AddressGrants"]
+__all__ = ["AddressGrants", "command_that_grants"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +54,11 @@ class AddressGrants:
             (port is None or port == address.port) and _covers(host, address.host)
             for host, port in self.entries
         )
+
+
+def command_that_grants(address: str) -> str:
+    """Return the command that starts a node on which programs may listen on `address`, for error messages."""
+    return f"ww start --serve {address.removesuffix('0') + '*' if address.endswith(':0') else address}"
 
 
 def _covers(granted: str, asked: str) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -11,6 +10,7 @@ from wetware.errors import LocalError, WetwareError
 from wetware.host.spawn_limits import max_limits_for
 from wetware.process.reasons import amount
 from wetware.sandbox.run import with_default_limits
+from wetware.serving.core.addresses import command_that_grants
 from wetware.serving.settings import Serve
 from wetware.spawn.spec import SERVE
 from wetware.wasm.limits import DEFAULT, Limits
@@ -140,7 +140,7 @@ class Admission:
             if not self._accounts.may_serve(settings):
                 raise RefusedError(
                     f"this node does not grant the address {settings.address}: start it with "
-                    f"`ww start --serve {re.sub(':0$', ':*', settings.address)}`"
+                    f"`{command_that_grants(settings.address)}`"
                 )
         return clamp_limits(asked, max_limits_for(grant.limits))
 
