@@ -240,10 +240,10 @@ class Cluster:
             context = self._context()
             for extension in extensions:
                 await extension.open(context)
-            self._voice = voice = KeyGossipSigner(
+            self._gossip_signer = signer = KeyGossipSigner(
                 self.key, server=self.server, host=self.host, meta=self._metadata()
             )
-            membership = Membership(self.me, voice, ring, self.ns, *datagrams, settings=self._settings)
+            membership = Membership(self.me, signer, ring, self.ns, *datagrams, settings=self._settings)
             tls = Tls(self.key)
             vat = Vat(self._terminal)
             stack.push_async_callback(vat.close)
@@ -289,7 +289,7 @@ class Cluster:
             self.discovery = discovery
             for extension in extensions:
                 await stack.enter_async_context(extension.joined())
-            self._exits = stack.pop_all()
+            self._exit_stack = stack.pop_all()
         return self
 
     def _context(self) -> ClusterContext:
@@ -312,7 +312,7 @@ class Cluster:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        await self._exits.aclose()
+        await self._exit_stack.aclose()
 
     async def drain(self, grace: float = 0.0) -> None:
         """Let jobs finish for up to `grace` seconds; then refuse connections and end all processes."""
@@ -331,7 +331,7 @@ class Cluster:
                 self._registration.refresh()
             if self._keys.reload():
                 self._use_keys()
-            self._voice.meta = self._metadata()
+            self._gossip_signer.meta = self._metadata()
 
     def _use_keys(self) -> None:
         parts = self._running
@@ -368,7 +368,7 @@ class Cluster:
             except OSError as error:
                 log.warning("multicast is off: %s", error.strerror or error)
                 self._multicast = False
-        if self._multicast and self._endpoint.every_kind:
+        if self._multicast and self._endpoint.dual_stack:
             with contextlib.suppress(OSError):
                 found.append(Group(MULTICAST_V6))
         return found
@@ -406,7 +406,7 @@ class Cluster:
 
     def _announce(self) -> None:
         """Make the next heartbeat carry the current metadata."""
-        self._voice.meta = self._metadata()
+        self._gossip_signer.meta = self._metadata()
 
     # --- queries ---
     @property

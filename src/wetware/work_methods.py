@@ -1,4 +1,4 @@
-"""The methods for durable work, written once for `Node`, `ClusterClient` and `RemoteNode`.
+"""The methods for jobs, services and durable functions, shared by `Node`, `ClusterClient` and `RemoteNode`.
 
 Each method imports `wetware.work` when it is called. Importing it at the top would load the feature into
 every program that merely creates a node or a client.

@@ -12,8 +12,8 @@ def test_excluded_time_does_not_count_toward_the_deadline():
     deadline = Deadline(10, lambda: watch.seconds, lambda: now[0])
     now[0] += 50  # the stopwatch is running
     assert deadline.seconds_left() == 10
-    assert deadline.seconds_left(worked=4) == 6
-    assert deadline.seconds_left(worked=10) == 0
+    assert deadline.seconds_left(cpu_seconds=4) == 6
+    assert deadline.seconds_left(cpu_seconds=10) == 0
     watch.start()
     watch.stop()
     now[0] += 5

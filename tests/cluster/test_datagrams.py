@@ -33,8 +33,8 @@ def meet(one, other):
     """Establish a session between two ends."""
     heard = other.receive(one.greeting(nonce()))
     assert heard == ReceivedDatagram(one.me, reply=True, session=heard.session)
-    met = one.receive(other.reply(heard, nonce()))
-    assert met == ReceivedDatagram(other.me, met=True)
+    is_greeting_reply = one.receive(other.reply(heard, nonce()))
+    assert is_greeting_reply == ReceivedDatagram(other.me, is_greeting_reply=True)
 
 
 @pytest.fixture
@@ -53,7 +53,7 @@ def test_hello_datagram_creates_no_state_and_its_reply_establishes_a_session():
     assert not bert.has_session(ANNA)
     reply = bert.reply(heard, nonce())
     assert len(reply) == len(greeting) == HEADER_BYTES
-    assert anna.receive(reply).met
+    assert anna.receive(reply).is_greeting_reply
     assert bert.receive(anna.message(BERT, b"hello", nonce())) == ReceivedDatagram(ANNA, b"hello")
     assert anna.receive(bert.message(ANNA, b"hello too", nonce())) == ReceivedDatagram(BERT, b"hello too")
 
@@ -79,7 +79,9 @@ def test_datagram_for_an_earlier_incarnation_is_not_delivered(pair):
         assert not heard.message
         assert not other.has_session(ANNA)
     # The reply gives the sender the current session, and its messages are accepted again.
-    assert anna.receive(again.reply(again.receive(anna.message(BERT, b"x", nonce())), nonce())).met
+    assert anna.receive(
+        again.reply(again.receive(anna.message(BERT, b"x", nonce())), nonce())
+    ).is_greeting_reply
     assert again.receive(anna.message(BERT, b"now", nonce())).message == b"now"
 
 
@@ -87,7 +89,7 @@ def test_replayed_greeting_does_not_restore_an_old_session(pair):
     anna, bert = pair
     asked = bert.receive(anna.greeting(nonce()))
     old = bert.reply(asked, nonce())
-    assert anna.receive(old).met
+    assert anna.receive(old).is_greeting_reply
     again = end(BERT, 33)
     meet(anna, again)
     assert anna.receive(old) is None

@@ -32,7 +32,7 @@ def test_membership_change_is_retransmitted_for_several_gossip_rounds():
     rumours.forward_change(beat(1, 5))
     for _ in range(URGENT_ROUNDS):
         assert rumours.is_due(1.0)
-        assert told(rumours.round(table, tombstones, 1.0, at=1.0, gather=0.5)) == ([(A, 5, 1.0)], [])
+        assert told(rumours.round(table, tombstones, 1.0, at=1.0, batch_delay=0.5)) == ([(A, 5, 1.0)], [])
     assert not rumours.is_due(1.0)
 
 
@@ -41,18 +41,18 @@ def test_change_is_sent_with_the_latest_heartbeat():
     rumours, table = Dissemination(0.0), heard(beat(1, 5))
     rumours.forward_change(beat(1, 5))
     table.upsert(beat(1, 6), 2.0)
-    assert told(rumours.round(table, Tombstones(9), 2.5, at=2.5, gather=0.5)) == ([(A, 6, 0.5)], [])
+    assert told(rumours.round(table, Tombstones(9), 2.5, at=2.5, batch_delay=0.5)) == ([(A, 6, 0.5)], [])
 
 
 def test_plain_heartbeats_are_batched():
     rumours, table = Dissemination(0.0), heard(beat(1, 5), beat(2, 7))
-    rumours.round(table, Tombstones(9), 1.0, at=1.0, gather=0.5)
+    rumours.round(table, Tombstones(9), 1.0, at=1.0, batch_delay=0.5)
     rumours.forward_renewal(Record(beat(1, 5), 1.0))
     assert not rumours.is_due(1.4)
     rumours.forward_renewal(Record(beat(2, 7), 1.25))
     table.upsert(beat(1, 6), 1.4)
     assert rumours.is_due(1.5)
-    assert told(rumours.round(table, Tombstones(9), 1.5, at=1.5, gather=0.5)) == (
+    assert told(rumours.round(table, Tombstones(9), 1.5, at=1.5, batch_delay=0.5)) == (
         [(A, 5, 0.5), (B, 7, 0.25)],
         [],
     )
@@ -78,7 +78,7 @@ def test_death_notice_is_repeated_until_refuted():
     tombstones.add_tombstone(A, (1, 5), 0.0, Obituary(A, 1, 5, B))
     rumours.forward_obituary(A)
     for _ in range(URGENT_ROUNDS):
-        assert told(rumours.round(table, tombstones, 1.0, at=1.0, gather=0.5)) == ([], [A])
+        assert told(rumours.round(table, tombstones, 1.0, at=1.0, batch_delay=0.5)) == ([], [A])
     assert not rumours.is_due(1.0)
     rumours.forward_obituary(A)
     rumours.cancel_obituary(A)
@@ -91,4 +91,4 @@ def test_forgotten_node_is_not_gossiped():
     rumours.forward_renewal(Record(beat(1, 6), 0.0))
     rumours.forget(A)
     assert not rumours.is_due(9.0)
-    assert rumours.round(table, Tombstones(9), 9.0, at=9.0, gather=0.5) == []
+    assert rumours.round(table, Tombstones(9), 9.0, at=9.0, batch_delay=0.5) == []

@@ -37,7 +37,7 @@ async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypat
     ):
         monkeypatch.setattr(module, "_interface_addresses", found.get)
         assert [address.host for address in endpoint.advertised_addresses()] == told
-    if endpoint.every_kind:
+    if endpoint.dual_stack:
         monkeypatch.setattr(
             module, "_interface_addresses", {socket.AF_INET: [], socket.AF_INET6: ["fd00::1"]}.get
         )
@@ -91,7 +91,7 @@ def test_multicast_joins_interfaces_as_they_appear(monkeypatch):
 async def test_star_binds_all_addresses_and_ipv6_is_advertised_with_the_bound_port(bound):
     endpoint = await bound(parse_address("*:0"), parse_address("fd00:10:244::5", default_port=0))
     assert endpoint.address.is_wildcard
-    assert endpoint.every_kind == (await bound(None)).every_kind
+    assert endpoint.dual_stack == (await bound(None)).dual_stack
     assert endpoint.advertised_addresses() == [Address("fd00:10:244::5", endpoint.address.port)]
 
 

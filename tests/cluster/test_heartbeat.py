@@ -72,7 +72,7 @@ def test_invalid_or_oversized_fields_are_rejected():
 
 def test_received_ttl_is_clamped():
     for ttl, held in [(0, DEFAULT_TTL), (1, MIN_TTL), (2**32 - 1, MAX_TTL), (5000, 5000)]:
-        assert read_heartbeat(signed_as(ttl=ttl)).claimed.ttl == held
+        assert read_heartbeat(signed_as(ttl=ttl)).unverified_content.ttl == held
 
 
 def test_signature_for_another_use_is_rejected():

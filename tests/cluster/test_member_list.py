@@ -30,8 +30,8 @@ def agrees(made):
             parts.put(record.beat.peer, record.beat.epoch)
     assert made.parts.hashes == parts.hashes
     assert not others & set(made.tombstones)
-    assert made.detector.watched == set(made.ring.predecessors(3)) | made._doubted
-    assert made._doubted <= others
+    assert made.detector.watched == set(made.ring.predecessors(3)) | made._reported_dead
+    assert made._reported_dead <= others
 
 
 def test_structures_stay_consistent_under_random_events():

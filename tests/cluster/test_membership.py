@@ -236,7 +236,7 @@ async def test_malformed_messages_from_a_member_remove_no_member(place):
         sock.sendto(rogue.greeting(chance.randbytes(24)), there)
         async with asyncio.timeout(TIMEOUT_SECONDS):
             reply = await asyncio.get_running_loop().sock_recv(sock, 65536)
-        assert rogue.receive(reply).met
+        assert rogue.receive(reply).is_greeting_reply
         for turn in range(600):
             said = bytearray(chance.choice([good, chance.randbytes(chance.randrange(1, 600))]))
             for _ in range(chance.randrange(4)):

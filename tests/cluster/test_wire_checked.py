@@ -55,7 +55,7 @@ def test_modified_heartbeat_is_verified_again():
 
 
 def test_cache_evicts_the_oldest_entries():
-    checked = VerifiedHeartbeatCache(most=3)
+    checked = VerifiedHeartbeatCache(max_entries=3)
     voice = KeyGossipSigner(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(6)]
     for beat in beats:

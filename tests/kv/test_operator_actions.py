@@ -103,7 +103,7 @@ def test_replica_with_writes_that_the_store_lacks_is_quarantined_and_reported(mo
         await a.start()
         await settle(world)
         assert await keys(a) == {"first", "later"}
-        await world.until(a.store._advancing.done)
+        await world.until(a.store._fencing_task.done)
         assert (await c.store.commit(Transaction(puts={"later": b""}))).revision > token
         [row] = [row for row in (await c.store.service.operations.status())["nodes"] if row["problems"]]
         assert row["peer"] == a.me

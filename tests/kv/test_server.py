@@ -119,7 +119,7 @@ async def test_revoking_an_account_ends_its_leases_and_handles(service, store):
 
 
 async def test_leases_of_an_account_are_bounded(service, monkeypatch):
-    monkeypatch.setitem(service._quotas._of_account, "leases of the store", 2)
+    monkeypatch.setitem(service._quotas._account_limits, "leases of the store", 2)
     store = Store(service.handle("ada"))
     async with store.lease(), store.lease():
         with pytest.raises(LimitError, match="leases of the store"):

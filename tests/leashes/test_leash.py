@@ -305,7 +305,7 @@ async def test_approval_wait_does_not_count_toward_a_remote_deadline():
         there = (await cluster.client()).node
         process = await there.spawn(SLEEP, capabilities={"shop": held}, limits={"deadline": 0.5})
         fiber = cluster.nodes[0].find(process.pid).fiber
-        await until(lambda: fiber.deadline._uncounted() > 0.6)
+        await until(lambda: fiber.deadline._excluded_seconds() > 0.6)
         assert process.pid in [info.pid for info in await there.ps()]
         answers.put_nowait(True)
         assert await waiting == "tea"
@@ -344,7 +344,7 @@ class TestInside:
             async def decide(_call) -> bool:
                 (fiber,) = (node.find(info.pid).fiber for info in node.ps())
                 for clock in asked:
-                    fiber.deadline._began -= 1000
+                    fiber.deadline._started -= 1000
                     clock._since -= 1000
                     fiber._scheduler._expire(fiber)
                 return True

@@ -102,7 +102,7 @@ async def test_open_requests_are_bounded(questions):
     await asked(questions, "one more")
     assert "0" not in [each.what for each in await questions.list()]
     for number in range(MAX_PER_REQUESTER, MAX_PER_ACCOUNT):
-        await asked(questions, "x", asker=number)
+        await asked(questions, "x", requester=number)
     with pytest.raises(LimitError, match="256 approval requests"):
         await questions.ask("ada", "one more", by="another")
     for each in waiting:

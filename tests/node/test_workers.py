@@ -190,7 +190,7 @@ async def test_isolated_python_works_after_background_recompilation(tmp_path):
         (compiling,) = codes._background_compilations.values()
         await compiling
         assert (await node.run(source, isolation="process")).value == 19999900000
-        (code,) = codes._made.values()
+        (code,) = codes._code_by_cid.values()
         assert code.recipe(1 << 30).worker
         async with node.interpreter(isolation="process") as python:
             assert not (await python.run("kept = 41\nwhile True: pass", timeout=0.1)).ok

@@ -16,7 +16,7 @@ class Writer:
         self.on_response()
 
     def on_response(self, *_):
-        self.leader.request(Request(self, 0, "key", ("put", "value"), patience=100_000))
+        self.leader.request(Request(self, 0, "key", ("put", "value"), timeout=100_000))
 
 
 def failover(seed, *, voters, thrifty):

@@ -100,7 +100,7 @@ async def test_lost_peer_is_looked_up_immediately(monkeypatch):
     async with Way(monkeypatch, first, second) as way, asyncio.timeout(CAP):
         way.post()
         await until(lambda: first.sent)
-        way.link._since = float("-inf")  # long ago
+        way.link._connected_at = float("-inf")  # long ago
         first.end.set()
         await until(lambda: way.looked == 2)
         way.post()

@@ -8,7 +8,7 @@ from wetware.raft.node.errors import ReadTimeoutError
 
 
 def queue(**more):
-    return ReadQueue(7, **({"max_waiting": 10, "ask_again_after": 1.0} | more))
+    return ReadQueue(7, **({"max_waiting": 10, "retry_seconds": 1.0} | more))
 
 
 def test_new_reads_are_batched_into_the_next_request_instead_of_one_in_flight():
@@ -37,7 +37,7 @@ def test_unknown_and_duplicate_confirmations_are_ignored():
     reads.confirmed(context, 1)
     reads.confirmed(context, 1)
     assert reads.ready(1) == ["a"]
-    assert context != ReadQueue(8, max_waiting=1, ask_again_after=1).take(0)
+    assert context != ReadQueue(8, max_waiting=1, retry_seconds=1).take(0)
 
 
 def test_request_is_retried_with_a_new_context():

@@ -239,7 +239,7 @@ async def test_reserved_names_require_their_grant(place, grant, own, shared):
 
 # --- limits ---
 async def test_entries_are_limited_per_account(place):
-    place.node.quotas._of_account = {**place.node.quotas._of_account, ENTRY_QUOTA: 2}
+    place.node.quotas._account_limits = {**place.node.quotas._account_limits, ENTRY_QUOTA: 2}
     first, second = place.client("greedy"), place.client("greedy")
     await first.set("a", Thing())
     await second.set("b", Thing())
@@ -264,7 +264,7 @@ async def test_revoked_account_loses_access(place):
 
 
 async def test_watchers_are_limited(place):
-    place.node.quotas._of_account = dict.fromkeys(place.node.quotas._of_account, 2)
+    place.node.quotas._account_limits = dict.fromkeys(place.node.quotas._account_limits, 2)
     store = place.client("curious")
     waiting = [asyncio.ensure_future(anext(store.watch())) for _ in range(2)]
     while len(place.node._watching) < 2:  # noqa: ASYNC110 - nobody tells
@@ -314,10 +314,10 @@ async def test_provider_behind_another_node_is_reachable(place):
     await Store(provider.bootstrap(CapStore)).set("x", Thing())
     await behind.set("a", between.table.get("x")[0])
     assert (await (await behind.get("a", BytecodeCache)).has(cid=b"thing")).has
-    place.node.sweep(ask=True)
+    place.node.sweep(ping_remote=True)
     await behind.get("a")
     provider.kill("it dies")
-    place.node.sweep(ask=True)
+    place.node.sweep(ping_remote=True)
     watching = place.client("user").watch()
     while (entry := await anext(watching)).state != "lost":
         pass
@@ -365,7 +365,7 @@ async def test_deleted_capability_is_released(place):
 
     store = place.client()
     await store.set("a", Watched())
-    place.node.sweep(ask=True)
+    place.node.sweep(ping_remote=True)
     await store.delete("a")
     while not released.is_set():
         gc.collect()

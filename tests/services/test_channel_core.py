@@ -38,7 +38,7 @@ class Bench:
             for word in rest.removesuffix(" on approval").split(" | "):
                 channel, mark, value = word.partition("!") if "!" in word else word.partition("?")
                 cases.append(Case(self.channels[channel], value if mark == "!" else None, 1))
-            operation = Operation(cases, approves=rest.endswith(" on approval"))
+            operation = Operation(cases, provisional=rest.endswith(" on approval"))
             self.operations[verb[:-1]] = operation
             outcomes = start(operation)
         elif verb in ("accept", "return"):
@@ -257,7 +257,7 @@ class History:
                     if value is not None:
                         self.sent[value] = channel
                     cases.append(Case(channel, value, 1))
-                operation = Operation(cases, approves=rng.random() < 0.3)
+                operation = Operation(cases, provisional=rng.random() < 0.3)
                 self.waiting.append(operation)
                 self.take(start(operation))
 
@@ -273,7 +273,7 @@ class History:
             if item is not None:
                 assert case.value is None
                 assert item.channel is case.channel is self.sent[item.value]
-                self.approving.append(item) if operation.approves else self.got.append(item.value)
+                self.approving.append(item) if operation.provisional else self.got.append(item.value)
         self.check()
 
     def check(self):
@@ -344,7 +344,7 @@ def test_values_arrive_in_order_despite_redeliveries(capacity):
             else:
                 outcomes = channel.requeue(item)
         elif not channel._receivers:
-            outcomes = start(Operation([Case(channel)], approves=True))
+            outcomes = start(Operation([Case(channel)], provisional=True))
         else:
             continue
         approving += [outcome.item for outcome in outcomes if outcome.item is not None]

@@ -352,7 +352,7 @@ async def test_receive_fails_when_the_last_sender_dies(place):
     await turns()
     place.vats.pop()  # it exports a handle
     assert await receiver.receive() == "a"
-    with pytest.raises(BrokenError, match="nobody else holds a handle that can send to it"):
+    with pytest.raises(BrokenError, match="no other process holds a handle that can send to it"):
         await receiver.receive()
 
 
@@ -363,7 +363,7 @@ async def test_send_fails_when_the_last_receiver_dies(place):
     await turns()
     assert not sending.done()
     release(channel.capability)
-    with pytest.raises(BrokenError, match="nobody else holds a handle that can receive from it"):
+    with pytest.raises(BrokenError, match="no other process holds a handle that can receive from it"):
         await sending
 
 
@@ -456,7 +456,7 @@ async def test_select_across_nodes_supports_receiving_but_not_sending(place):
 # --- limits ---
 async def test_channel_count_buffered_bytes_and_blocked_calls_are_limited_per_account():
     channels = NodeChannels()
-    channels.quotas._of_account = {"channels": 2, BLOCKED_CALLS_QUOTA: 3, BYTES_QUOTA: 1000}
+    channels.quotas._account_limits = {"channels": 2, BLOCKED_CALLS_QUOTA: 3, BYTES_QUOTA: 1000}
     vat, theirs = Vat(), Vat(channels.factory_for("somebody"))
     connection, _ = vat.connect_memory(theirs)
     maker = connection.bootstrap(Channels)

@@ -77,7 +77,7 @@ def test_loss_after_the_last_message_is_reported():
 
 
 def test_queue_is_bounded_in_bytes():
-    box, _ = mailbox(1000, most=1000)
+    box, _ = mailbox(1000, max_bytes=1000)
     put(box, *[b"x" * 100] * 50)
     assert len(box) == 6  # each message also counts its overhead
     put(box, b"y" * 1000)
@@ -126,7 +126,7 @@ def test_nested_quota_counts_against_its_parent():
 def test_every_message_is_delivered_or_counted_as_lost(steps, capacity):
     """This holds for any order of messages, gaps and reads."""
     account = quota()
-    box, _ = mailbox(capacity, quota=account, most=300)
+    box, _ = mailbox(capacity, quota=account, max_bytes=300)
     given_in, out, lost = 0, [], 0
     for step in [*steps, (1000, 1000)]:
         if isinstance(step, bytes):

@@ -3,7 +3,7 @@
 from wetware.serving.core.dispatcher import Dispatcher, WorkerSlot
 
 
-def places(dispatcher, count):
+def slots(dispatcher, count):
     made = [WorkerSlot() for _ in range(count)]
     for place in made:
         assert dispatcher.add(place) == []
@@ -12,7 +12,7 @@ def places(dispatcher, count):
 
 def test_requests_go_to_a_free_process():
     dispatcher = Dispatcher()
-    first, second = places(dispatcher, 2)
+    first, second = slots(dispatcher, 2)
     assert dispatcher.offer("a") is first
     assert dispatcher.offer("b") is second
     assert dispatcher.offer("c") is None, "both may be busy"
@@ -23,7 +23,7 @@ def test_requests_go_to_a_free_process():
 
 def test_process_with_the_fewest_requests_is_preferred():
     dispatcher = Dispatcher()
-    first, second = places(dispatcher, 2)
+    first, second = slots(dispatcher, 2)
     assert dispatcher.offer("waits for an hour") is first
     assert dispatcher.next_batch(first) == []
     assert dispatcher.offer("b") is second
@@ -34,7 +34,7 @@ def test_process_with_the_fewest_requests_is_preferred():
 
 def test_stuck_process_delays_only_its_own_requests():
     dispatcher = Dispatcher()
-    _looping, other = places(dispatcher, 2)
+    _looping, other = slots(dispatcher, 2)
     dispatcher.offer("loops")
     answered = [number for number in range(20) if dispatcher.offer(number) is other]
     while given := dispatcher.next_batch(other):
@@ -44,7 +44,7 @@ def test_stuck_process_delays_only_its_own_requests():
 
 def test_queued_requests_are_shared_among_processes():
     dispatcher = Dispatcher()
-    first, second = places(dispatcher, 2)
+    first, second = slots(dispatcher, 2)
     for number in range(12):
         dispatcher.offer(number)
     first.record_latency(1, 0.001)
@@ -56,7 +56,7 @@ def test_queued_requests_are_shared_among_processes():
 
 def test_slow_process_gets_one_request_at_a_time():
     dispatcher = Dispatcher()
-    (place,) = places(dispatcher, 1)
+    (place,) = slots(dispatcher, 1)
     for number in range(30):
         dispatcher.offer(number)
     place.record_latency(2, 1.0)
@@ -78,19 +78,19 @@ def test_requests_queue_until_the_first_process_starts():
 
 def test_fresh_mode_uses_each_process_once():
     dispatcher = Dispatcher(once=True)
-    first, second = places(dispatcher, 2)
+    first, second = slots(dispatcher, 2)
     assert dispatcher.offer("a") is first
     assert dispatcher.offer("b") is second
     assert dispatcher.offer("c") is None
     assert dispatcher.next_batch(first) == [], "it has had one"
     third = WorkerSlot()
     assert dispatcher.add(third) == ["c"]
-    assert dispatcher.places == []
+    assert dispatcher.slots == []
 
 
 def test_removed_process_gets_no_requests():
     dispatcher = Dispatcher()
-    first, second = places(dispatcher, 2)
+    first, second = slots(dispatcher, 2)
     dispatcher.remove(first)
     dispatcher.remove(first)
     assert dispatcher.offer("a") is second

@@ -133,7 +133,7 @@ seen
             ["TypeError", "item must be str, not int"],
             ["AttributeError", "there is no method 'secret'; there are: get, put"],
             ["AttributeError", "there is no method 'kept'; there are: get, put"],
-            ["RuntimeError", "the host's function has failed; its log says why"],
+            ["RuntimeError", "the host's function has failed; see the host's log for the cause"],
         ]
         assert "1234" in caplog.text
 

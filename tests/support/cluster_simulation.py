@@ -232,11 +232,11 @@ def converged_cluster(seed, count, **options):
         node.skew = 0.0  # so that all can start with copies of one table
         core = node.core
         core._clock, core._local_health = Clock(), LocalHealth(world.settings.tick, world.settings.interval)
-        now = core._advanced = core._clock.read(0.0)
+        now = core._last_advance = core._clock.read(0.0)
         core._local_health.read(0.0)
         core._ring.peers = list(peers)
-        core._parts._hashes = list(parts._hashes)
-        core._parts._members = [dict(members) for members in parts._members]
+        core._buckets._hashes = list(parts._hashes)
+        core._buckets._members = [dict(members) for members in parts._members]
         core._own.seq = 1
         core._last_heard = now
         core.table._records = dict(table._records)

@@ -172,8 +172,13 @@ class Host:
         for other in self.world.hosts:
             other.cut(self.me)
         engine = store.own.engine
-        tasks = [store._looking, store.own._leading, engine and engine.node._main, store.blobs._following]
-        tasks += [store._checking, store._advancing]
+        tasks = [
+            store._monitor_task,
+            store.own._leader_task,
+            engine and engine.node._main,
+            store.blobs._following,
+        ]
+        tasks += [store._replica_check_task, store._fencing_task]
         tasks = [task for task in tasks if task is not None]
         for task in tasks:
             task.cancel()

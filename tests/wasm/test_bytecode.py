@@ -35,9 +35,9 @@ def test_empty_program_can_be_cached():
 
 def test_claimed_cid_is_verified():
     cache = BytecodeCache()
-    assert cache.put(b"hello", claimed=Cid.of(b"hello")) == Cid.of(b"hello")
+    assert cache.put(b"hello", expected=Cid.of(b"hello")) == Cid.of(b"hello")
     with pytest.raises(CidMismatchError, match="fetch them again"):
-        cache.put(b"hullo", claimed=Cid.of(b"hello"))
+        cache.put(b"hullo", expected=Cid.of(b"hello"))
     assert cache.count == 1
 
 

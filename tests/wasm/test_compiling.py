@@ -252,7 +252,7 @@ async def test_each_set_of_compile_limits_has_its_own_concurrency_limit(output, 
     started = [tmp_path / "one", tmp_path / "two"]
     tasks = [
         asyncio.create_task(
-            run(output, "wait_forever", str(path).encode(), processes, at_once=1, seconds=299.0)
+            run(output, "wait_forever", str(path).encode(), processes, concurrency=1, seconds=299.0)
         )
         for path in started
     ]
@@ -282,8 +282,8 @@ async def test_untrusted_modules_compile_at_low_priority(output):
     processes = CompileProcesses()
     try:
         found = [
-            eval(await run(output, "where", processes=processes, yields=yields))[1:]
-            for yields in (False, True, True, False)
+            eval(await run(output, "where", processes=processes, low_priority=low_priority))[1:]
+            for low_priority in (False, True, True, False)
         ]
     finally:
         await processes.close()

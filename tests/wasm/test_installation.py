@@ -21,7 +21,7 @@ os.rename(package, package + ".old")
 if sys.argv[1] == "upgraded":
     shutil.copytree(package + ".old", package)
 import wetware.base.backoff
-for use in (lambda: wetware.Node, lambda: asyncio.run(_Child.start(yields=False))):
+for use in (lambda: wetware.Node, lambda: asyncio.run(_Child.start(low_priority=False))):
     try:
         use()
     except ReplacedError as error:

@@ -273,7 +273,7 @@ WRONG = {
     EMPTY + b"\1\4\1\x60\0\0\3\2\1\0": (MalformedModuleError, "declares 1 functions but has 0 bodies"),
     EMPTY + b"\5\4\1\1\5\4": (MalformedModuleError, "below its minimum"),
     EMPTY + b"\5\3\1\x10\1": (MalformedModuleError, "flags 0x10"),
-    EMPTY + b"\5\4\1\x08\1\7": (MalformedModuleError, r"pages of 2\^7"),
+    EMPTY + b"\5\4\1\x08\1\7": (MalformedModuleError, r"page size of 2\^7"),
     EMPTY + b"\5\2\x7f\0": (ModuleTooLargeError, None),
     EMPTY + b"\4\4\1\x7f\0\1": (MalformedModuleError, "not a reference type"),
     EMPTY + b"\7\4\1\0\7\0": (MalformedModuleError, "kind 0x07"),

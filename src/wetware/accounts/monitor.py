@@ -1,8 +1,8 @@
 """Reports the state of durable work to an account: `accounts.capnp:Monitor`.
 
-An account sees its own work. An operator, whose grant is "all", sees the work of every account: that grant
-includes `peering`, with which it can already act as any account. The policy is checked at each call.
-Tests: `tests/accounts/test_monitor.py`.
+An account sees its own work. An operator (an account with the grant "all") sees the work of every account.
+This reveals nothing new, because "all" includes `peering`, which lets the operator act as any account. The
+policy is checked at each call. Tests: `tests/accounts/test_monitor.py`.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ class MonitorServer(Monitor_Server):
         work: the node's durable work extension.
         policy: the login policy.
         account: the account that has logged in.
-        introduced: True if a program may have requested the session. Such a session never has operator
-            rights.
+        introduced: True if the session was opened through another node rather than by a direct login, so that
+            a program may have requested it. Such a session never has operator rights.
     """
 
     __slots__ = ("_account", "_introduced", "_policy", "_work")

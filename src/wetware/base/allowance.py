@@ -1,4 +1,4 @@
-"""Counts the uses of a grant against its limit. All holders of the grant share the count."""
+"""Limits how often a granted capability may be used. All holders of the capability share one counter."""
 
 from __future__ import annotations
 

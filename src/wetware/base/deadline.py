@@ -1,4 +1,4 @@
-"""A deadline that excludes some periods, such as time spent waiting for a person's approval."""
+"""A timeout that can ignore some periods, such as time spent waiting for a person's approval."""
 
 from __future__ import annotations
 
@@ -19,26 +19,30 @@ class Deadline:
 
     Args:
         seconds: the limit.
-        uncounted: returns the total excluded seconds so far; its initial value is ignored.
+        excluded_seconds: returns a running total of the seconds to exclude. Only its increase since the
+            creation of the deadline is excluded.
         clock: returns the time in seconds.
     """
 
-    __slots__ = ("_began", "_clock", "_initial_uncounted", "_seconds", "_uncounted")
+    __slots__ = ("_clock", "_excluded_seconds", "_initial_excluded_seconds", "_seconds", "_started")
 
     def __init__(
-        self, seconds: float, uncounted: Callable[[], float], clock: Callable[[], float] = time.monotonic
+        self,
+        seconds: float,
+        excluded_seconds: Callable[[], float],
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._seconds = seconds
-        self._uncounted = uncounted
+        self._excluded_seconds = excluded_seconds
         self._clock = clock
-        self._began = clock()
-        self._initial_uncounted = uncounted()
+        self._started = clock()
+        self._initial_excluded_seconds = excluded_seconds()
 
-    def seconds_left(self, worked: float = 0.0) -> float:
+    def seconds_left(self, cpu_seconds: float = 0.0) -> float:
         """Return the seconds until the deadline should be checked again; 0 if it has expired.
 
-        `worked` is CPU time in seconds, which always counts, even during an excluded period.
+        `cpu_seconds` is CPU time in seconds, which always counts, even during an excluded period.
         """
-        counted = self._clock() - self._began - (self._uncounted() - self._initial_uncounted)
-        left = self._seconds - max(counted, worked)
+        counted = self._clock() - self._started - (self._excluded_seconds() - self._initial_excluded_seconds)
+        left = self._seconds - max(counted, cpu_seconds)
         return max(left, POLL_INTERVAL_SECONDS) if left > 0 else 0.0

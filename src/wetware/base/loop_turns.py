@@ -1,4 +1,4 @@
-"""Runs callbacks within the current event loop iteration (turn), instead of one iteration each.
+"""Runs callbacks within the current event loop iteration (turn), to save one iteration per callback.
 
 Invariants:
 
@@ -7,8 +7,8 @@ Invariants:
 2. The code that extends a turn decides for how long, and returns the remaining callbacks to the loop
    (`reschedule_on_loop`).
 3. A callback's exception goes to the loop's exception handler as usual, and does not stop other callbacks.
-4. Only the last callback of a turn may run newly ready callbacks (`run_ready`). The loop counts a turn's
-   callbacks when it starts, and would find one missing.
+4. Only the last callback of a turn may run newly ready callbacks (`run_ready`). The loop counts the ready
+   callbacks at the start of each turn, and would fail if one of them had been removed.
 """
 
 from __future__ import annotations

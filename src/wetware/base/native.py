@@ -1,4 +1,4 @@
-"""Class decorators for compiled modules (`compiled_modules.py`). They have no effect in plain Python.
+"""Class decorators for the modules that mypyc compiles. They have no effect in plain Python.
 
 - `allow_interpreted_subclasses=True`: users and uncompiled modules may subclass the class.
 - `serializable=True`: instances can be copied and pickled, like those of a Python class. A class with an

@@ -11,8 +11,9 @@ Invariants:
    silently would trust files that someone else may already have put there.
 2. New directories have mode 0700 from the start, regardless of the umask.
 3. On platforms without owners (Windows), the platform's defaults apply.
-4. `WW_PRIVATE_VOLUME` names a directory that no other user can reach, such as a pod's volume. Modes in it
-   are not checked, because the kubelet sets them (`fsGroup`). Owners are, and so is everything outside it.
+4. `WW_PRIVATE_VOLUME` names a directory that no other user can reach, such as a pod's volume. File modes
+   inside it are not checked, because the kubelet sets them (`fsGroup`). File owners are still checked, as are
+   all paths outside the volume.
 """
 
 from __future__ import annotations

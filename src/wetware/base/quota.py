@@ -68,17 +68,17 @@ class AccountQuotas(Generic[K]):
     """The quotas of a node's accounts.
 
     Args:
-        of_node: the limits of all accounts together.
-        of_account: the limits of each account.
+        node_limits: the limits of all accounts together.
+        account_limits: the limits of each account.
 
     Attributes:
         node: the usage of all accounts together.
         accounts: the usage of each account that currently uses any resource.
     """
 
-    def __init__(self, of_node: Mapping[str, int], of_account: Mapping[str, int]) -> None:
-        self.node = Quota(of_node)
-        self._of_account = of_account
+    def __init__(self, node_limits: Mapping[str, int], account_limits: Mapping[str, int]) -> None:
+        self.node = Quota(node_limits)
+        self._account_limits = account_limits
         self.accounts: dict[K, Quota] = {}
 
     def for_account(self, account: K) -> Quota:
@@ -88,5 +88,5 @@ class AccountQuotas(Generic[K]):
             idle = [name for name, known in self.accounts.items() if not any(known.used.values())]
             for name in idle if len(self.accounts) >= MAX_ACCOUNTS else ():
                 del self.accounts[name]
-            quota = self.accounts[account] = Quota(self._of_account, self.node)
+            quota = self.accounts[account] = Quota(self._account_limits, self.node)
         return quota

@@ -1,4 +1,4 @@
-"""`@record`: a replacement for `@dataclass` that defines a class in a sixth of the time.
+"""`@record`: a replacement for `@dataclass` that defines classes six times as fast.
 
 The standard decorator generates and compiles six functions for each class, which would add a tenth to the CPU
 time of `ww run` with a small program. `@record` generates only `__init__`. The other methods are shared, and
@@ -41,14 +41,14 @@ class _Factory:
 class _Fields:
     """A descriptor that creates `__dataclass_fields__` on first access."""
 
-    __slots__ = ("_made", "_owner")
+    __slots__ = ("_cached_fields", "_owner")
 
     def __init__(self, owner: type) -> None:
         self._owner = owner
-        self._made: dict[str, Any] | None = None
+        self._cached_fields: dict[str, Any] | None = None
 
     def __get__(self, _instance: object, _owner: type) -> dict[str, Any]:
-        if self._made is None:
+        if self._cached_fields is None:
             import dataclasses
 
             made: dict[str, Any] = {}
@@ -62,8 +62,8 @@ class _Fields:
                     made[name] = dataclasses.field(default=default, kw_only=kw_only)
                 made[name].name, made[name].type = name, kind
                 setattr(made[name], "_field_type", vars(dataclasses)["_FIELD"])  # noqa: B010 - by which `fields` knows them
-            self._made = made
-        return self._made
+            self._cached_fields = made
+        return self._cached_fields
 
 
 class _Parameters:
@@ -191,8 +191,8 @@ def _build_record_class(cls: type, *, frozen: bool, kw_only: bool) -> type:
 
     if "__init__" not in content:
         content["__init__"], content["__signature__"] = __init__, _Signature(write)
-    for unwanted in ("__dict__", "__weakref__"):
-        content.pop(unwanted, None)
+    for attribute in ("__dict__", "__weakref__"):
+        content.pop(attribute, None)
     content["__qualname__"] = cls.__qualname__
     content["__slots__"] = tuple(name for name in fields if name not in inherited)
     content["__record_fields__"] = fields

@@ -1,4 +1,4 @@
-"""Former names of keyword arguments and settings, which stay accepted beside the current ones.
+"""Support for renamed keyword arguments and settings, so that their former names keep working.
 
 A former name raises no warning: programs that use it must keep working, also under `-W error`.
 `docs/renamed.md` lists them all, and `tests/base/test_renamed.py` checks that list.

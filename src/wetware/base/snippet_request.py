@@ -1,4 +1,4 @@
-"""A fast encoding for the common first request to a snippet interpreter, which has only source code.
+"""A fast encoding for the most common request to a new interpreter: run source code with default options.
 
 The request is plain data like any other, but a fresh interpreter takes as long to parse it as to compile
 several lines of source. The constant part of the request therefore comes last, so that the decoder can

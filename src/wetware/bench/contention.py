@@ -172,9 +172,9 @@ async def _crawl(
             await stop_process(process, signal.SIGKILL)
 
 
-async def _wait_for_last_page(told: asyncio.StreamReader) -> bool:
+async def _wait_for_last_page(output: asyncio.StreamReader) -> bool:
     """Wait until the crawler reports its last page. Return False if it exits before that."""
-    while line := await told.readline():
+    while line := await output.readline():
         if (progress := _PROGRESS.search(line)) and progress[1] == progress[2]:
             return True
     return False

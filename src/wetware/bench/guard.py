@@ -103,19 +103,19 @@ async def measure_counts(*, instructions: bool, say: Callable[[str], None]) -> d
 
 async def _count_instructions(name: str, runs: int) -> int:
     program = ["valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"]
-    told = _INSTRUCTIONS.search(await _run(name, str(runs), below=program))
+    told = _INSTRUCTIONS.search(await _run(name, str(runs), wrapper=program))
     if told is None:
         raise InternalError("valgrind did not report an instruction count")
     return int(told[1].replace(b",", b""))
 
 
-async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
+async def _run(*words: str, wrapper: tuple[str, ...] | list[str] = ()) -> bytes:
     """Run the program that counts operations, and return its stdout.
 
-    If `below` specifies a wrapper command, run the program under that command, and return stderr instead.
+    If `wrapper` specifies a wrapper command, run the program under that command, and return stderr instead.
     """
     process = await asyncio.create_subprocess_exec(
-        *(*below, sys.executable, "-m", "wetware.bench.guard_counts", *words),
+        *(*wrapper, sys.executable, "-m", "wetware.bench.guard_counts", *words),
         env={**os.environ, "PYTHONHASHSEED": "0"},
         stdout=PIPE,
         stderr=PIPE,
@@ -123,7 +123,7 @@ async def _run(*words: str, below: tuple[str, ...] | list[str] = ()) -> bytes:
     out, errors = await process.communicate()
     if process.returncode:
         raise InternalError(f"the guard's workload failed:\n{errors.decode(errors='replace')}")
-    return errors if below else out
+    return errors if wrapper else out
 
 
 def _write(*, quick: bool) -> None:

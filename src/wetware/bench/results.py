@@ -47,7 +47,7 @@ class Chart:
 
 @dataclass(slots=True)
 class Section:
-    """One part of the study.
+    """The results of one part of the benchmark study.
 
     Attributes:
         name: the part's name on the command line.

@@ -1,4 +1,4 @@
-"""Generates the method behind `Person.new(name="Ada")`, which sets fields from keyword arguments.
+"""Generates the method that sets a struct's fields from keyword arguments, as in `Person.new(name="Ada")`.
 
 Its source is generated and compiled when the first struct of a class is built. A function with a parameter
 for each field is up to a third faster than a loop over the keywords.

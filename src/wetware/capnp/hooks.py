@@ -56,7 +56,7 @@ FLUSH_IMMEDIATELY = 2
 
 
 class Content(Protocol):
-    """The params or results of one call: a root struct and the capabilities that it refers to.
+    """The parameters or results of a call: a root struct and the capabilities that it refers to.
 
     The wire layer's message builder and message reader both implement this protocol.
     """

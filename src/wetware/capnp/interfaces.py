@@ -27,7 +27,7 @@ __all__ = ["Method", "client_methods", "own_methods", "server_methods"]
 
 
 class Method(Member):
-    """A method of a client class, used as a decorator on the function that declares it.
+    """A decorator that turns a function declaration in a client class into an RPC method.
 
     Args:
         number: its number in the interface.

@@ -1,4 +1,4 @@
-"""The members of generated classes, each declared in one line: fields and their helper methods.
+"""Descriptors that turn one-line declarations in generated classes into fields and helper methods.
 
 Invariants:
 

@@ -5,8 +5,8 @@ Invariants:
 1. Awaiting returns the reader of the results or raises the call's error. Awaiting again does the same.
 2. Cancelling an awaiting task also cancels the call at the callee. Dropping a pending call without awaiting
    it does not: the call runs, and its results are released on arrival.
-3. Awaiting a streaming call waits for room in the window, not for completion. An error of an earlier call
-   in the stream is raised by the next call, and by `finish`.
+3. Awaiting a streaming call waits for space in the flow control window, not for completion. An error of an
+   earlier call in the stream is raised by the next call, and by `finish`.
 
 The streaming model follows
 https://capnproto.org/news/2020-04-23-capnproto-0.8.html#multi-stream-flow-control.

@@ -1,4 +1,4 @@
-"""Everything that generated modules use, under one name (`from wetware.capnp import runtime as _rt`)."""
+"""Run-time support for generated modules, which import this module as `_rt`."""
 
 # ruff: noqa: SLF001 - slots of the wire layer
 
@@ -341,7 +341,7 @@ class Server(hooks.ServerBase, ABC):
 
 
 def adapt_aliases(cls: type[Server]) -> None:
-    """Adapt a server class whose methods use legacy names, so that the current names work too."""
+    """Make the current method names work on a server class that defines its methods under legacy names."""
     for base in cls.__mro__:
         for name, (old, params) in base.__dict__.get("_second_names", {}).items():
             method = cls.__dict__.get(name) or cls.__dict__.get(old)

@@ -35,20 +35,20 @@ class DetachedNode:
     """A node that has started in the background.
 
     Attributes:
-        facts: the node's peer id, address, pid and log.
+        fields: the node's peer id, address, pid and log.
     """
 
-    facts: dict[str, Any]
+    fields: dict[str, Any]
     exit_code: int = 0
     stream: Literal["stdout", "stderr"] = "stdout"
 
     def blocks(self) -> list[Block]:
         """Return only the peer id, for use in scripts."""
-        return [Text(self.facts["peer"])]
+        return [Text(self.fields["peer"])]
 
     def to_json(self) -> dict[str, object]:
         """Return the peer id, address, pid and log path."""
-        return self.facts
+        return self.fields
 
 
 class BackgroundNode:
@@ -61,8 +61,8 @@ class BackgroundNode:
     def started(self, peer: str, address: str, names: Iterable[str]) -> None:
         """Redirect output to the log file, and let the parent command exit."""
         self._log = NodeLog(peer, names)
-        facts = {"peer": peer, "address": address, "pid": os.getpid(), "log": str(self._log.path)}
-        os.write(self._ready_fd, json.dumps(facts).encode())
+        fields = {"peer": peer, "address": address, "pid": os.getpid(), "log": str(self._log.path)}
+        os.write(self._ready_fd, json.dumps(fields).encode())
         os.close(self._ready_fd)
 
     def rotate_log_if_full(self) -> None:
@@ -97,12 +97,12 @@ def detach() -> BackgroundNode | DetachedNode:
     try:
         _relay_output(output_fd)
         with os.fdopen(ready_fd, "rb") as file:
-            facts = file.read()
+            fields = file.read()
     except KeyboardInterrupt:
         os.kill(node, signal.SIGKILL)
         raise
-    if facts:
-        return DetachedNode(json.loads(facts))
+    if fields:
+        return DetachedNode(json.loads(fields))
     _, status = os.waitpid(node, 0)
     code = os.waitstatus_to_exitcode(status)
     raise click.exceptions.Exit(code if code > 0 else 128 - code)

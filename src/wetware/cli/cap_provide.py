@@ -71,7 +71,7 @@ def provide(*, name: str, replace: bool, **options: Any) -> ProvideResult:
 
 
 async def _provide(provider: Provider, options: dict[str, Any], interrupts: Interrupts) -> None:
-    interrupts.patience += options["timeout"]  # give the nodes time to release the capability
+    interrupts.exit_timeout += options["timeout"]  # give the nodes time to release the capability
     stop = asyncio.Event()
     async with connected(reconnect=True, **options) as client:
         # Without a connection, the capability cannot be withdrawn, so cancel immediately.
@@ -90,7 +90,7 @@ async def _provide(provider: Provider, options: dict[str, Any], interrupts: Inte
             await asyncio.gather(serving, stopping, return_exceptions=True)
 
 
-async def _serve(provider: Provider, client: ClusterClient, patience: float) -> None:
+async def _serve(provider: Provider, client: ClusterClient, timeout_seconds: float) -> None:
     """Provide the capability until cancelled, failing over between nodes."""
     from wetware.cli.render import note
     from wetware.client.remote import RemoteNode
@@ -101,7 +101,7 @@ async def _serve(provider: Provider, client: ClusterClient, patience: float) -> 
         if first is None or first.session is not client.session:
             if first is not None:
                 note(f"lost the connection to {first.name}; continuing through {client.node}")
-            first = RemoteNode(client.session, timeout=patience)
+            first = RemoteNode(client.session, timeout=timeout_seconds)
         servers = {record.peer: record.server for record in records}
         await provider.update(first, servers | {first.peer: client.session.local.server})
         reporter.report(len(servers))

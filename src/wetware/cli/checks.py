@@ -1,4 +1,4 @@
-"""The checks of `ww doctor` on this machine. `cluster_checks.py` has those on a running cluster.
+"""The checks that `ww doctor` runs on this machine. The checks of a cluster are in `cluster_checks.py`.
 
 Conventions:
 

@@ -265,7 +265,7 @@ async def _run(
             )
             from wetware.serving.settings import DRAIN_GRACE_SECONDS
 
-            interrupts.patience += DRAIN_GRACE_SECONDS
+            interrupts.exit_timeout += DRAIN_GRACE_SECONDS
         several = len(processes) > 1
 
         async def follow_until_exit(

@@ -1,4 +1,4 @@
-"""Shell completion of nodes and processes. The shell blocks meanwhile, so the timeout is short."""
+"""Shell completion of node and process names. The timeout is short, because the user's shell is waiting."""
 
 from __future__ import annotations
 

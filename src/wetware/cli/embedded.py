@@ -1,4 +1,4 @@
-"""Run one program on an embedded node that lives as long as the command.
+"""Runs one program on an in-process node, which is closed when the command exits.
 
 Invariants:
 
@@ -261,11 +261,11 @@ def _announce_site(site: Site, interrupts: Interrupts) -> None:
     announcing = asyncio.ensure_future(announce())
     draining: list[asyncio.Future[None]] = []
     interrupts.on_first = drain
-    interrupts.patience += DRAIN_GRACE_SECONDS
+    interrupts.exit_timeout += DRAIN_GRACE_SECONDS
 
 
 def _missing_grant_hint(request: RunRequest, process: Process, program: Program, reason: ExitReason) -> str:
-    """Return a hint about `--grant executor` if a failed program had asked the node for its capabilities.
+    """Return a hint to use `--grant executor` if the program failed after requesting its capabilities.
 
     Python programs get no hint, because their interpreter explains a missing grant itself.
     """

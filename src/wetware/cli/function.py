@@ -54,7 +54,7 @@ class Outcome:
     """The result of a `ww function` command, as terminal output and as JSON."""
 
     shown: Sequence[Block]
-    facts: dict[str, object]
+    fields: dict[str, object]
     stream: Literal["stdout", "stderr"] = "stdout"
 
     @property
@@ -68,7 +68,7 @@ class Outcome:
 
     def to_json(self) -> dict[str, object]:
         """Return the JSON object."""
-        return self.facts
+        return self.fields
 
 
 def _with_client(call: Callable[[ClusterClient], Awaitable[T]], options: Mapping[str, Any]) -> T:
@@ -190,19 +190,19 @@ def show(*, name: str, wait: bool, **options: Any) -> Outcome:
             )
         listed: Any = table.to_json()["functions"]
         stdout, stderr = await functions.output(name) or ("", "")
-        facts, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
+        fields, value = {**listed[0], "value": None, "value_repr": "", "files": []}, ""
         if (result := await functions.result(name)) is not None:
             stdout, stderr = result.stdout, result.stderr
             value = result.value_repr or ("" if result.value is None else repr(result.value))
-            facts |= {"value": _as_json(result.value), "value_repr": value, "files": sorted(result.files)}
+            fields |= {"value": _as_json(result.value), "value_repr": value, "files": sorted(result.files)}
         texts = [
             Text(text.removesuffix("\n")) for text in (stdout, stderr, value and f"value: {value}") if text
         ]
         attempts = () if result is None else result.attempts
-        facts["attempts"] = [each._asdict() for each in attempts]
+        fields["attempts"] = [each._asdict() for each in attempts]
         return Outcome(
             [*table.blocks(), *attempt_tables(attempts), *texts],
-            {**facts, "stdout": stdout, "stderr": stderr},
+            {**fields, "stdout": stdout, "stderr": stderr},
         )
 
     return _with_client(call, options)

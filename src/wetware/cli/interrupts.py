@@ -43,12 +43,12 @@ class Interrupts:
         cancel: cancels the command's work. The first signal calls it, unless `on_first` is replaced.
 
     Attributes:
-        patience: the time that the command has to exit after the first signal, in seconds.
+        exit_timeout: the time that the command has to exit after the first signal, in seconds.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, cancel: Callable[[], object]) -> None:
         self.received: signal.Signals | None = None
-        self.patience = EXIT_TIMEOUT_SECONDS
+        self.exit_timeout = EXIT_TIMEOUT_SECONDS
         self.cancel = self.on_first = cancel
         self._loop = loop
 
@@ -70,7 +70,7 @@ class Interrupts:
         if self.received is not None:
             self._force_exit()
         self.received = number
-        self._loop.call_later(self.patience, self._force_exit)
+        self._loop.call_later(self.exit_timeout, self._force_exit)
         self.on_first()
 
     def _force_exit(self) -> None:

@@ -1,4 +1,4 @@
-"""The result of commands that remove things by name."""
+"""The result of the commands that remove items by name, such as `ww blob rm`."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ __all__ = ["AbbreviatedCell", "Block", "Fields", "Result", "SilentResult", "Tabl
 
 @record(frozen=True, slots=True)
 class Text:
-    """Lines of text, printed as they are.
+    """A block of plain text in a command's output.
 
     Attributes:
         text: the lines.

@@ -55,7 +55,7 @@ def put(stream: BinaryIO, content: bytes) -> None:
 
 
 class Destination:
-    """The destination of one output stream of a program.
+    """Writes a remote program's stdout or stderr to a local stream.
 
     Args:
         stream: the stream to write to.

@@ -43,7 +43,7 @@ class Usage:
 
 @dataclass(frozen=True, slots=True)
 class CpuSample:
-    """One sample of the cluster's CPU usage.
+    """A snapshot of the cluster's CPU usage.
 
     Attributes:
         usages: the processes, busiest first.

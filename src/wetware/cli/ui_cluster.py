@@ -1,4 +1,4 @@
-"""The views of `ww ui` on nodes, processes and blobs."""
+"""The data that `ww ui` shows about nodes, processes and blobs."""
 
 from __future__ import annotations
 

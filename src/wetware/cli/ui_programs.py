@@ -1,4 +1,4 @@
-"""The views of `ww ui` on approval requests, and on the leashes of the user's local programs."""
+"""The data that `ww ui` shows about approval requests and local programs' revocable proxies (leashes)."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ class ProgramViews:
     """Provides the web UI with this user's approval requests and local capability proxies (leashes).
 
     Args:
-        doors: the control sockets of the programs.
+        sockets: the control sockets of the programs.
         cluster: the approval requests of the cluster, if there is one.
     """
 
-    def __init__(self, doors: ControlConnections, cluster: ApprovalSource | None = None) -> None:
-        self._sockets = doors
+    def __init__(self, sockets: ControlConnections, cluster: ApprovalSource | None = None) -> None:
+        self._sockets = sockets
         self._found: Mapping[str, ControlConnection] = {}
         self._cluster = {} if cluster is None else {"the cluster": cluster}
         self._requests = MergedSource(
@@ -81,8 +81,8 @@ class ProgramViews:
     async def revoke(self, key: str) -> None:
         """Revoke the capability proxy (leash) that `state` lists under `key`. An empty key revokes all."""
         program, _, leash = key.partition("/")
-        sockets = [each for name, each in self._found.items() if program in ("", name)]
-        await asyncio.gather(*(each.leashes.revoke(id=leash) for each in sockets))
+        connections = [each for name, each in self._found.items() if program in ("", name)]
+        await asyncio.gather(*(each.leashes.revoke(id=leash) for each in connections))
 
 
 async def _leashes(program: str, socket: ControlConnection) -> list[dict[str, Any]]:

@@ -1,4 +1,4 @@
-"""The routes of `ww ui`, and their protection.
+"""The HTTP routes of `ww ui`, and their access control.
 
 Invariants:
 

@@ -1,4 +1,4 @@
-"""The views of `ww ui` on single jobs, services, functions and schedules, and the actions on them."""
+"""The detail pages and actions of `ww ui` for jobs, services, functions and schedules."""
 
 from __future__ import annotations
 

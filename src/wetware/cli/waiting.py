@@ -1,4 +1,4 @@
-"""Tells the user why a command is slow and, on a terminal, how long it has taken."""
+"""Reports why a command is slow. On a terminal, it also shows the elapsed time."""
 
 from __future__ import annotations
 

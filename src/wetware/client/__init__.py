@@ -1,1 +1,1 @@
-"""The caller's side: connect to a cluster, choose nodes, run processes there, keep them running."""
+"""The client API: connects to a cluster, chooses nodes, and runs and supervises processes on them."""

@@ -16,7 +16,7 @@ ProgressCallback = Callable[[int, int], None]
 
 
 class BlobDistributor:
-    """One blob that is being distributed to several nodes.
+    """Distributes a blob to several nodes.
 
     The first node downloads the blob from this client. Once that download has started, the other nodes
     download from the first node and from each other. A node that cannot reach the others falls back to

@@ -83,10 +83,10 @@ class RemoteSessions:
         await request_snapshot
         return state
 
-    async def snapshot_from_capture(self, rested: State, limits: Limits) -> RemoteSession:
+    async def snapshot_from_capture(self, capture: State, limits: Limits) -> RemoteSession:
         """Wrap the state of a suspended process as a session. See `Sessions.snapshot_from_capture`."""
-        info = await self._call_without_timeout(rested.info())
-        return RemoteSession(self._node, rested, limits, info.memory)
+        info = await self._call_without_timeout(capture.info())
+        return RemoteSession(self._node, capture, limits, info.memory)
 
     async def keep(
         self, saved: SavedSession, _name: str = "", *, copies: int = 1, expires: float = 0.0

@@ -8,9 +8,9 @@
 Invariants:
 
 1. Programs get read-only access. Only data that their node lacks is sent.
-2. Of several nodes, the first one gets it from here, and the others from that one, or from each other
+2. The first node downloads the directory from this client, and further nodes download it from each other
    (`blob_distributor.py`; test_each_byte_is_uploaded_once_for_three_nodes).
-3. It stays there while programs use it, and after that as long as there is space.
+3. A node stores the directory while programs use it, and afterwards until it needs the space.
 
 The named tests are in `tests/client/test_sent_directories.py`.
 """

@@ -260,7 +260,7 @@ class Supervisor:
 
 
 class _ChildRun:
-    """One run of a child, from its start to its exit."""
+    """An instance of a supervised child, from its start to its exit."""
 
     def __init__(self, supervisor: Supervisor, child: Child) -> None:
         self._supervisor = supervisor

@@ -94,7 +94,7 @@ class _Function:
         self._report_timer: asyncio.TimerHandle
         self._suspend_blockers: Sequence[str] | None = None
         self._globals = sys.modules["__main__"].__dict__
-        self._underscore: list[Any] = []
+        self._saved_underscore: list[Any] = []
         self._files: set[str] = set()
         self._shown: list[dict[str, str | bytes]] = []
 
@@ -123,8 +123,8 @@ class _Function:
         """Deliver answers, run the durable function until it blocks, and return the report for the host."""
         loop = self._loop
         self._advance_clock()
-        if self._underscore:  # the interpreter has stored the previous snippet's value under this name
-            self._globals["_"] = self._underscore.pop()
+        if self._saved_underscore:  # the interpreter has stored the previous snippet's value under this name
+            self._globals["_"] = self._saved_underscore.pop()
         for number, content in answers.items():
             wait = self._waits.get(number)
             if wait is not None and not wait.answer.done():
@@ -140,7 +140,7 @@ class _Function:
             loop.on_idle = None
             self._report_timer.cancel()
             self.task.remove_done_callback(self._end)
-        self._underscore = [self._globals["_"]] if "_" in self._globals else []
+        self._saved_underscore = [self._globals["_"]] if "_" in self._globals else []
         self._hold_outputs()
         return self._report()
 
@@ -286,7 +286,7 @@ def _line_of(task: asyncio.Task[Any]) -> str:
 _active_function: Final[list[_Function]] = []
 
 
-def _mine() -> _Function:
+def _mine() -> _Function:  # the host calls this by name, also in sessions that earlier versions saved
     if not _active_function:
         raise LocalError("this call works only inside a durable function: start one with `functions.start`")
     return _active_function[0]

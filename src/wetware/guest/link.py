@@ -57,7 +57,7 @@ class GuestLink(Link):
         self._loop = loop
         self._unsent = bytearray()
         self._flushed: asyncio.Future[None] | None = None
-        self._shut = False
+        self._is_shut_down = False
         self.interest = host.READABLE
         loop.attach(self)
 
@@ -82,7 +82,7 @@ class GuestLink(Link):
             if content:
                 more = self.peer.feed(content, 0 if self.blocked else self.options.messages_per_turn)
                 self._schedule_next_step(more=more)
-            elif not self._shut:
+            elif not self._is_shut_down:
                 self.ended("the host has closed the connection")
         except Exception as error:  # noqa: BLE001 - report our own bugs without ending the loop or a task
             self._loop.call_exception_handler(
@@ -120,14 +120,14 @@ class GuestLink(Link):
 
     def send(self, pieces: list[Any]) -> None:
         """Write data to the host immediately."""
-        if not self._shut:
+        if not self._is_shut_down:
             self.write(pieces[0] if len(pieces) == 1 else b"".join(pieces))
 
     def _wake(self) -> None:
         """Do nothing: the event loop polls by itself."""
 
     def update_flow_control(self) -> None:
-        if not self._shut:
+        if not self._is_shut_down:
             self.interest = (host.READABLE if self.should_read else 0) | (
                 host.WRITABLE if self._unsent else 0
             )
@@ -135,8 +135,8 @@ class GuestLink(Link):
 
     def close_gracefully(self) -> None:
         """Detach from the event loop. Data that the host has not accepted is lost."""
-        if not self._shut:
-            self._shut = True
+        if not self._is_shut_down:
+            self._is_shut_down = True
             self._loop.detach(self)
             host.end()
             if self._flushed is not None:
@@ -149,7 +149,7 @@ class GuestLink(Link):
 
         This is used after resuming from a snapshot, when the process has a new host.
         """
-        self._shut = True
+        self._is_shut_down = True
         self._loop.detach(self)
         self.kill(why)
 

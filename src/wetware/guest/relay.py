@@ -1,4 +1,4 @@
-"""Lets the threads of a snippet call granted objects, whose connection belongs to the snippet's event loop.
+"""Lets a snippet's other threads call granted objects, by relaying the calls to the snippet's event loop.
 
 The call runs as a task on that loop. If the main thread is not running the loop, for example because it is
 waiting in `ThreadPoolExecutor.map`, the calling threads take turns to run it.

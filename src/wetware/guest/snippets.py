@@ -62,7 +62,7 @@ _runners: Final[list[_SnippetRunner]] = []
 
 
 class _SnippetRunner:
-    """One interpreter's state between snippets."""
+    """Runs snippets, and holds the interpreter's state between them."""
 
     def __init__(self) -> None:
         self._token = ""

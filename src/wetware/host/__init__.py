@@ -1,1 +1,1 @@
-"""The host side of a node: its processes, their sessions, and the services that it offers to other nodes."""
+"""The core of a node: its processes, their sessions, and the services that it offers to other nodes."""

@@ -1,4 +1,4 @@
-"""The capability that a program offers to the holders of its process.
+"""Holds the capability that a program exports, which any caller with a handle to its process can obtain.
 
 Invariants:
 

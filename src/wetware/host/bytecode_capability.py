@@ -1,4 +1,4 @@
-"""A node's program cache as a capability: `process.capnp:BytecodeCache`."""
+"""Serves a node's program cache over RPC, as `process.capnp:BytecodeCache`."""
 
 from __future__ import annotations
 

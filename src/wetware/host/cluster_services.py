@@ -1,4 +1,4 @@
-"""An extension that adds the core's own capabilities to the sessions of a cluster."""
+"""The extension that adds blobs and the node's other core capabilities to the sessions of accounts."""
 
 from __future__ import annotations
 

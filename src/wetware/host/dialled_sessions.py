@@ -1,4 +1,4 @@
-"""Keeps what an account passes through a dialled session revocable.
+"""Makes the sessions that an account opens on other nodes through this node (dialled sessions) revocable.
 
 A dialled session uses the connection between two nodes, which outlives the account's access. A membrane on
 the node that dials takes the place of the account's own connection.

@@ -1,4 +1,4 @@
-"""A node's part in three-party handoff: what may be handed off, by whom, and how a host is reached.
+"""A node's access rules and connections for passing a capability directly between nodes (a handoff).
 
 Invariants:
 

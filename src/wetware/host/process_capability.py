@@ -1,4 +1,4 @@
-"""A process as a capability: `process.capnp:Process`. The invariants are in `executor_capability.py`."""
+"""Serves a process over RPC, as `process.capnp:Process`. The invariants are in `executor_capability.py`."""
 
 from __future__ import annotations
 

@@ -5,9 +5,9 @@ A program's CID is a hash of the whole program, so its pieces cannot be verified
 Invariants:
 
 1. Concurrent callers for one program share one transfer, which is cancelled when the last caller leaves.
-2. Each holder sends a list of the program's pieces: its *claim*. Pieces are fetched from holders with the
-   same claim, and checked against it. The whole program is checked against the CID before any caller gets it.
-   If that fails, the next claim is tried.
+2. Each holder sends a manifest of the program's pieces, which is only a *claim* until it is verified. Pieces
+   are fetched from holders with the same claim, and checked against it. The whole program is checked against
+   the CID before any caller gets it. If that fails, the next claim is tried.
 3. Nodes and clients of the first version send no claim. They are asked for the whole program, one at a time.
 4. A small program is taken from the caller that supplies it, without querying any node.
 5. Everything has a timeout: `REQUEST_TIMEOUT_SECONDS` for a request, plus the time at `MIN_BYTES_PER_SECOND`

@@ -45,7 +45,7 @@ __all__ = ["RemoteNodes"]
 
 
 class RemoteNodes:
-    """One node's interactions with other nodes.
+    """Opens sessions on other nodes, fetches programs from them, and links to their processes.
 
     Attributes:
         cluster_peers: the other nodes; None outside a cluster.

@@ -1,4 +1,4 @@
-"""A node's terminal, which gives a session to an account that proves ownership of its key.
+"""A node's login endpoint ("terminal"), which gives a session to a client that proves it holds its key.
 
 Invariants:
 

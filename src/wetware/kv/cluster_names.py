@@ -64,7 +64,7 @@ class _Record(NamedTuple):
     """The record of a name: its version in the store, and the location of the capability."""
 
     version: int
-    place: RemoteLocation
+    location: RemoteLocation
 
 
 class ClusterNames:
@@ -166,9 +166,9 @@ class ClusterNames:
     def changed(self, name: str) -> None:
         """See `SharedNames.changed`."""
         record = self._records.get(name)
-        if record is None or record.place.number not in self._local or self._node.table.version(name):
+        if record is None or record.location.number not in self._local or self._node.table.version(name):
             return
-        del self._local[record.place.number]
+        del self._local[record.location.number]
         deleted = not any(entry.name == name for entry in self._node.table.page(name)[0])
         self._run(self._withdraw(name, record, deleted=deleted))
 
@@ -218,9 +218,9 @@ class ClusterNames:
                             self._apply(name, value, version)
                             self._ahead[name] = version
 
-    async def fetch(self, place: RemoteLocation) -> Client:
+    async def fetch(self, location: RemoteLocation) -> Client:
         """See `SharedNames.fetch`."""
-        return await self._store.fetch_named_capability(place.home, place.number)
+        return await self._store.fetch_named_capability(location.home, location.number)
 
     async def _follow(self) -> None:
         since: int | None = None
@@ -251,16 +251,16 @@ class ClusterNames:
             return
         words = (value or b"").decode(errors="replace").split()
         if len(words) >= 3 and words[0] == "live" and words[2].isdigit():
-            place = RemoteLocation(words[1].removeprefix("-"), int(words[2]))
-            local = self._local.get(place.number)
-            if local is None and place.home == self._store.service.home:
-                self._records[name] = _Record(version, place)
+            location = RemoteLocation(words[1].removeprefix("-"), int(words[2]))
+            local = self._local.get(location.number)
+            if local is None and location.home == self._store.service.home:
+                self._records[name] = _Record(version, location)
                 self._run(self._withdraw(name, self._records[name], deleted=False))  # from an earlier start
                 return
-            self._records[name] = _Record(version, place)
+            self._records[name] = _Record(version, location)
             try:
                 if local is None:
-                    table.set(name, place, self._node.quotas.node)
+                    table.set(name, location, self._node.quotas.node)
                 else:
                     table.set(name, local.capability, local.quota)
             except WetwareError as error:
@@ -270,15 +270,15 @@ class ClusterNames:
             table.delete(name)
         elif value is None and old is not None:
             del self._records[name]
-            local = self._local.get(old.place.number)
+            local = self._local.get(old.location.number)
             if local is not None and not is_lost(local.capability):
                 self._run(self._reregister(name, local))
             if table.version(name):
                 table.mark_lost(name, table.get(name)[0])
         else:
             return
-        if old is not None and (name not in self._records or self._records[name].place != old.place):
-            self._local.pop(old.place.number, None)
+        if old is not None and (name not in self._records or self._records[name].location != old.location):
+            self._local.pop(old.location.number, None)
         self._node.notify_watchers(name)
 
     async def _reregister(self, name: str, local: _LocalEntry) -> None:

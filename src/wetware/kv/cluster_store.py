@@ -109,9 +109,9 @@ class ClusterStore:
         self._etcd_engine: EtcdEngine | None = None
         self._neighbours: StoreNeighbours | None = None
         self._remote: tuple[tuple[str, ...], RemoteEngine] | None = None
-        self._looking: asyncio.Task[None] | None = None
-        self._checking: asyncio.Task[None] | None = None
-        self._advancing: asyncio.Task[None] | None = None
+        self._monitor_task: asyncio.Task[None] | None = None
+        self._replica_check_task: asyncio.Task[None] | None = None
+        self._fencing_task: asyncio.Task[None] | None = None
         self._closing = asyncio.Event()
         self._route: tuple[Engine, float] | None = None  # the cached engine, and its expiry time
         self._leases: set[int] = set()
@@ -159,8 +159,10 @@ class ClusterStore:
         self.blobs.follow(self._neighbours)
         if self.sessions is not None:
             self.sessions.neighbours = self._neighbours
-        self._looking = asyncio.create_task(self._monitor(), name="store monitor")
-        self._checking = asyncio.create_task(self._check_replica(self._neighbours), name="replica checks")
+        self._monitor_task = asyncio.create_task(self._monitor(), name="store monitor")
+        self._replica_check_task = asyncio.create_task(
+            self._check_replica(self._neighbours), name="replica checks"
+        )
 
     async def leave(self) -> None:
         """Leave the cluster's store: end the leases granted through this node, and stop its replica."""
@@ -171,7 +173,7 @@ class ClusterStore:
         self._closing.set()
         await self.blobs.close()
         self.service.operations = None
-        for task in (self._looking, self._checking, self._advancing):
+        for task in (self._monitor_task, self._replica_check_task, self._fencing_task):
             if task is not None:
                 task.cancel()
                 await asyncio.wait([task])
@@ -228,9 +230,11 @@ class ClusterStore:
                 log.warning("cannot check this node's replica of the store: %s", error)
             if self.own.abandoned_revision:
                 revision, self.own.abandoned_revision = self.own.abandoned_revision, 0
-                if self._advancing is not None:
-                    self._advancing.cancel()
-                self._advancing = asyncio.create_task(advance_past(self, revision), name="skipping versions")
+                if self._fencing_task is not None:
+                    self._fencing_task.cancel()
+                self._fencing_task = asyncio.create_task(
+                    advance_past(self, revision), name="skipping versions"
+                )
             if (
                 neighbours.uptime > RECORD_FROM_SECONDS + _POLL_INTERVAL_SECONDS
             ):  # inherited voters are recorded by then

@@ -76,7 +76,7 @@ class LocalReplica:
         self._known_store = "" if self._directory is None else self._directory.last_store_id()
         self._open_lock = asyncio.Lock()  # without it, two concurrent calls would create two stores
         self._neighbours: StoreNeighbours | None = None
-        self._leading: asyncio.Task[None] | None = None
+        self._leader_task: asyncio.Task[None] | None = None
         self._opened_at = 0.0  # limits how often a failing replica is reopened
 
     # --- lifecycle
@@ -96,7 +96,7 @@ class LocalReplica:
         # While it is reopened, the node still claims its replica: else the leader would replace it.
         self._closed_state = self.state or ReplicaState()
         engine, self.engine, self.guard = self.engine, None, None
-        leading, self._leading = self._leading, None
+        leading, self._leader_task = self._leader_task, None
         if leading is not None:
             leading.cancel()
             await asyncio.wait([leading])
@@ -222,7 +222,7 @@ class LocalReplica:
             assert self._directory is not None, "a replica has a directory"
             guard = self.guard = ReplicaGuard(self._identity, self.engine, self._directory, self._neighbours)
             leader = Leader(self._identity.store, self.engine, self._neighbours, lambda: guard.history)
-            self._leading = asyncio.create_task(leader.run(), name="duties of the store's leader")
+            self._leader_task = asyncio.create_task(leader.run(), name="duties of the store's leader")
             self._admit_inherited_voters()
             self._neighbours.announce()
 

@@ -1,4 +1,4 @@
-"""The capability through which other nodes use this node's part in the store: `store.capnp:Member`."""
+"""Serves this node's replica of the key-value store to other nodes, as `store.capnp:Member`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Replicates the blobs that values name, for as long as such a value exists.
+"""Replicates each blob that a value in the key-value store refers to, for as long as that value exists.
 
     key in the store     .ww/blobs/KEY, written in the same transaction as KEY
     value                one line per blob: its CID, and the account that holds it (`blob_owners.py`)

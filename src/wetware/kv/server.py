@@ -119,13 +119,13 @@ class StoreService(Generic[K]):
         self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
         self._lease_end_tasks: set[asyncio.Task[None]] = set()
         self._usages: dict[str, Usage] = {}
-        self._waiting: list[Token] = []
-        self._checking: asyncio.Task[None] | None = None
+        self._pending_writes: list[Token] = []
+        self._quorum_check_task: asyncio.Task[None] | None = None
 
     def close(self) -> None:
         """Stop all background tasks: usage tracking, quorum checks and the ending of leases."""
-        if self._checking is not None:
-            self._checking.cancel()
+        if self._quorum_check_task is not None:
+            self._quorum_check_task.cancel()
         for task in self._lease_end_tasks:
             task.cancel()
         for usage in list(self._usages.values()):
@@ -202,9 +202,9 @@ class StoreService(Generic[K]):
 
     def track_write(self, answer: Token) -> None:
         """Track a write whose response the engine sends later; see `_check_quorum`."""
-        self._waiting.append(answer)
-        if self._checking is None:
-            self._checking = asyncio.get_running_loop().create_task(
+        self._pending_writes.append(answer)
+        if self._quorum_check_task is None:
+            self._quorum_check_task = asyncio.get_running_loop().create_task(
                 self._check_quorum(), name="waiting writes"
             )
 
@@ -214,8 +214,8 @@ class StoreService(Generic[K]):
         Otherwise they would wait for a new leader until their deadline.
         """
         try:
-            while self._waiting:
-                before, self._waiting = self._waiting, []
+            while self._pending_writes:
+                before, self._pending_writes = self._pending_writes, []
                 await asyncio.sleep(_QUORUM_CHECK_SECONDS)
                 if late := [answer for answer in before if not answer.done()]:
                     try:
@@ -226,9 +226,9 @@ class StoreService(Generic[K]):
                             if not answer.done():
                                 answer.set_exception(OutcomeUnknownError(text))
                     else:
-                        self._waiting += late
+                        self._pending_writes += late
         finally:
-            self._checking = None
+            self._quorum_check_task = None
 
     def revoke_lease_in_background(self, lease: int) -> None:
         """End a lease in the background, after its client has released it or disconnected."""

@@ -69,7 +69,7 @@ class Usage:
         self._account = account
         self._records = records
         self._on_idle = on_idle
-        self._held: dict[str, _CountedKey] = {}  # by the key of the record
+        self._counted_keys: dict[str, _CountedKey] = {}  # by the key of the record
         self._totals: dict[str, int] = {}  # by the prefix of a limit, including writes in progress
         self._loaded: asyncio.Future[int] | None = None
         self._following: asyncio.Task[None] | None = None
@@ -121,7 +121,7 @@ class Usage:
         if committed:
             for record, value in records.items():
                 self._apply(record, value, committed.revision)
-            for record in self._held.keys() & gone:
+            for record in self._counted_keys.keys() & gone:
                 self._apply(record, b"", committed.revision)
         return committed
 
@@ -130,7 +130,7 @@ class Usage:
         return self._records + sha256(key.encode()).hexdigest()[:32]
 
     def _size(self, key: str) -> int:
-        held = self._held.get(self._record(key))
+        held = self._counted_keys.get(self._record(key))
         return 0 if held is None else held.size
 
     def _exceeded_limit(
@@ -140,7 +140,7 @@ class Usage:
         for prefix, maximum in limits.items():
             if prefix not in self._totals:
                 self._totals[prefix] = sum(
-                    held.size for held in self._held.values() if held.key.startswith(prefix)
+                    held.size for held in self._counted_keys.values() if held.key.startswith(prefix)
                 )
             growth = sum(size - self._size(key) for key, size in sizes.items() if key.startswith(prefix))
             if growth > 0 and self._totals[prefix] + growth > maximum:
@@ -166,7 +166,7 @@ class Usage:
 
     async def _drop_stale(self) -> None:
         """Delete the usage records of keys that another account has overwritten or deleted."""
-        left = sorted(self._held.items())
+        left = sorted(self._counted_keys.items())
         while left:
             some, size = dict[str, _CountedKey](), 0
             while left and len(some) < MAX_KEYS and size < MAX_TRANSACTION:
@@ -239,8 +239,8 @@ class Usage:
             for item in items:
                 after = item.key
                 found[after] = item
-        for record in self._held.keys() - found.keys():
-            self._apply(record, b"", self._held[record].version, from_watch=True)
+        for record in self._counted_keys.keys() - found.keys():
+            self._apply(record, b"", self._counted_keys[record].version, from_watch=True)
         for record, item in found.items():
             self._apply(record, item.value, item.version, from_watch=True)
         assert since is not None, "there is a first page"
@@ -252,16 +252,16 @@ class Usage:
         A deleted record is kept as a tombstone until the watch reports the deletion, because the watch may
         deliver older writes first.
         """
-        old = self._held.get(record)
+        old = self._counted_keys.get(record)
         if old is not None and old.version > version:
             return
         if old is not None:
             self._add({old.key: -old.size})
         size, _, key = value.decode(errors="replace").partition(" ")
         if size.isdigit():
-            self._held[record] = _CountedKey(key, int(size), version)
+            self._counted_keys[record] = _CountedKey(key, int(size), version)
             self._add({key: int(size)})
         elif from_watch:
-            self._held.pop(record, None)
+            self._counted_keys.pop(record, None)
         else:
-            self._held[record] = _CountedKey("", 0, version)
+            self._counted_keys[record] = _CountedKey("", 0, version)

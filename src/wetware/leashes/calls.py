@@ -1,4 +1,4 @@
-"""The records of calls through a leash, with secrets redacted and large values truncated.
+"""Audit records of calls through a revocable proxy (leash). Secrets are redacted, large values truncated.
 
 email('ada@site.test', subject='Hello') -> None
 login('ada', password=…) refused: this was not granted: login

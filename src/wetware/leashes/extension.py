@@ -1,4 +1,4 @@
-"""Attaches the leashes of a policy, and approval requests, to a node."""
+"""The node extension that enforces a policy's call restrictions (leashes) and serves approval requests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Applies the leashes that a policy defines to an account's grants.
+"""Applies the call restrictions (leashes) in a node's policy to the capabilities of accounts.
 
     [accounts."12D3KooW…".leash.http]
     max_calls = { POST = 5 }

@@ -256,8 +256,8 @@ class Leash:
                     sanitize_positional(positional, self._functions.get(name), MAX_APPROVAL_VALUE_LENGTH),
                     cast("Mapping[str, object]", sanitize(named, max_length=MAX_APPROVAL_VALUE_LENGTH)),
                     by=self.by or program_name(),
-                    asker=self,
-                    same=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
+                    requester=self,
+                    dedup_key=hashlib.blake2b(repr(decoded).encode(errors="replace")).hexdigest(),
                 )
             else:
                 call = LeashedCall(

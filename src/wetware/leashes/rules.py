@@ -5,9 +5,9 @@ Invariants:
 1. A method that `only` omits is refused without asking for approval.
 2. A call that `max_calls` counts is allowed until the count is used up. After that it is refused, or needs
    approval if `ask` covers it.
-3. A method that `ask` names and `max_calls` does not needs approval every time; without `max_calls`, every
-   method does. Approved calls are not counted.
-4. An HTTP request also goes by its verb, such as POST. A rule for either name applies.
+3. A method that is listed in `ask` but not in `max_calls` needs approval for every call. If `max_calls` is
+   not set, this applies to all methods that `ask` covers. Approved calls are not counted.
+4. An HTTP request also has its HTTP method, such as POST, as a second name. A rule for either name applies.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The leashes that `ww ui` shows to their user, with their recent calls and a way to revoke them."""
+"""Lets `ww ui` list a program's revocable proxies (leashes), show their recent calls, and revoke them."""
 
 from __future__ import annotations
 

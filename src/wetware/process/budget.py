@@ -62,7 +62,7 @@ class Budget:
         self.held = 0
         self.spent = 0
 
-    def check_process(self) -> None:
+    def check_process_limit(self) -> None:
         """Raise `LimitError` if the budget does not allow another process."""
         if self.processes is not None and self.live >= self.processes:
             raise LimitError(

@@ -41,7 +41,7 @@ _MAX_SHOWN_LINKS: Final = 8
 
 
 class Entry:
-    """One process. The entry stays valid after the process has exited.
+    """A process's record in the process table. It stays valid after the process has exited.
 
     Attributes:
         pid: the number of the process in this table.
@@ -79,13 +79,13 @@ class Entry:
         "output_bytes",
         "owner",
         "parent",
+        "pause_delivered",
         "pending_pause",
         "pid",
         "ppid",
         "reason",
         "state",
         "suspended",
-        "told_pause",
         "waits",
         "what",
     )
@@ -117,7 +117,7 @@ class Entry:
         # suspended, and a pause requested before the start (None if there is none; otherwise whether it is
         # forced).
         self.handler = False
-        self.told_pause = False
+        self.pause_delivered = False
         self.suspended = False
         self.pending_pause: bool | None = None
         # written by the executor

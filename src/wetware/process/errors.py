@@ -44,8 +44,6 @@ def illegal_stimulus_error(stimulus: object, entry: Entry) -> InternalError:
     """Return the error for an event that is illegal in the process's current state.
 
     The error message describes the process.
-
-    Its text describes the process.
     """
     return InternalError(
         f"{type(stimulus).__name__} is illegal in this state, please report this: {entry.describe()}"

@@ -104,7 +104,7 @@ class NotifyMonitor:
 
 @record(slots=True)
 class EndForeign:
-    """Notify the node of a linked remote process that the local process has exited.
+    """An instruction to report a local process's exit to the node that runs a process linked to it.
 
     Attributes:
         entry: the local process.

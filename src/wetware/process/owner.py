@@ -26,7 +26,7 @@ ACCOUNT_PROCESSES = "account-processes"
 
 
 class Owner:
-    """An account with processes.
+    """An account that owns processes, and its process limit.
 
     Attributes:
         name: the account.

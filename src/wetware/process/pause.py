@@ -46,7 +46,7 @@ def pause(entry: Entry, *, force: bool) -> Sequence[Instruction]:
     if entry.state == ALIVE:
         entry.enter(PAUSED)
         if entry.handler and not force:
-            entry.told_pause = True
+            entry.pause_delivered = True
             return (DeliverPause(entry),)
         return _suspend(entry)
     if entry.state == PAUSED and force and not entry.suspended:
@@ -65,8 +65,8 @@ def resume(entry: Entry) -> Sequence[Instruction]:
     if entry.suspended:
         entry.suspended = False
         out.append(Continue(entry))
-    if entry.told_pause:
-        entry.told_pause = False
+    if entry.pause_delivered:
+        entry.pause_delivered = False
         out.append(DeliverResume(entry))
     return out
 
@@ -76,8 +76,8 @@ def register_handler(entry: Entry, *, present: bool) -> Sequence[Instruction]:
     if not entry.live:
         return _NO_INSTRUCTIONS
     entry.handler = present
-    if entry.told_pause and not present:
-        entry.told_pause = False
+    if entry.pause_delivered and not present:
+        entry.pause_delivered = False
         if not entry.suspended:
             return _suspend(entry)
     return _NO_INSTRUCTIONS

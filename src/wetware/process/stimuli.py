@@ -1,4 +1,4 @@
-"""Stimuli: the requests and executor reports that the process table handles.
+"""The input events ("stimuli") of the process table: requests, and reports from the executor.
 
 Invariants:
 
@@ -205,7 +205,7 @@ class Unlink:
 
 @record(slots=True)
 class LinkForeign:
-    """Create this node's half of a link to a remote process. In other respects, this is like `Link`.
+    """Link a local process to a remote process, on this node only. In other respects, this is like `Link`.
 
     If the process has ended, `EndForeign` is returned immediately.
 

@@ -1,4 +1,4 @@
-"""The process table: a state machine that takes stimuli and returns instructions.
+"""The process table: a state machine that takes input events (stimuli) and returns instructions.
 
 Invariants:
 
@@ -170,7 +170,7 @@ class ProcessTable:
         """Return the most recent input events as a transcript that can be replayed (see `recorder.py`)."""
         return self._recorder.transcript()
 
-    def is_linked_elsewhere(self, peer: Hashable) -> bool:
+    def has_link_to(self, peer: Hashable) -> bool:
         """Return whether any local process is linked to the remote process `peer`."""
         return peer in self.links.peers
 
@@ -234,7 +234,7 @@ class ProcessTable:
                     ACCOUNT_PROCESSES, owned, owner.max_processes, f"the account {owner.name}"
                 )
         for budget in self._budgets(parent, stimulus):
-            budget.check_process()
+            budget.check_process_limit()
         if stimulus.monitors and len(dict.fromkeys(stimulus.monitors)) > self.watchers.max_monitors:
             raise limit_reached(
                 "monitors", len(stimulus.monitors), self.watchers.max_monitors, "the new process"

@@ -25,7 +25,7 @@ __all__ = ["Row", "TreeRow", "listing", "subtree", "tree"]
 
 
 class Row(NamedTuple):
-    """One process in a listing.
+    """The row of a process in a process listing.
 
     Attributes:
         pid: the number of the process.
@@ -58,7 +58,7 @@ class Row(NamedTuple):
 
 
 class TreeRow(NamedTuple):
-    """One process in a tree, in the order in which the tree is printed.
+    """The row of a process in a process tree, with its depth. Rows are listed in printing order.
 
     Attributes:
         depth: the number of ancestors in this tree.

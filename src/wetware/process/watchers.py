@@ -1,4 +1,4 @@
-"""Waits and monitors, which are answered when a process exits.
+"""Requests to be notified when a process exits: waits get its exit code, and monitors its exit reason.
 
 Each is either answered exactly once or cancelled (cancel). If the process has already exited, it is answered
 immediately (late-answers). The names in parentheses are transcripts in `tests/process/transcripts/`.

@@ -299,9 +299,9 @@ class Interpreter:
     async def _capture_state(self) -> SavedSession:
         sessions = sessions_of(self._node)
         async with self._exclusive():
-            rested = await self._capture_process()
+            capture = await self._capture_process()
         return await sessions.snapshot_from_capture(
-            rested, self._limits
+            capture, self._limits
         )  # outside the lock: snippets can run again
 
     async def _capture_process(self) -> Any:

@@ -1,1 +1,1 @@
-"""The services that a session can hold besides the executor. Each service has its own module or package."""
+"""The services that a node can grant besides its executor, such as blobs, channels and HTTP access."""

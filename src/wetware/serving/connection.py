@@ -129,7 +129,7 @@ class HttpConnection:
     def _abandon(self, request: HttpRequest) -> None:
         if request.worker is not None:
             request.worker.forget(request)
-        elif request.begun:
+        elif request.dispatched:
             self.site.withdraw(request)
 
     def eof_received(self) -> bool:
@@ -184,7 +184,7 @@ class HttpConnection:
             return
         receiving = self._incoming_request
         if receiving is not None:
-            if receiving.begun:
+            if receiving.dispatched:
                 receiving.push()
                 self.set_read_deadline()
             elif receiving is self._active_request:
@@ -231,7 +231,7 @@ class HttpConnection:
         method = parser.get_method().decode("ascii")
         if self._check_header_size:
             check_size(url, headers)
-        path, raw_path, query, length, chunked, expects = read_head(method, url, version, headers)
+        path, raw_path, query, length, chunked, expects_continue = read_head(method, url, version, headers)
         if length > self.site.settings.body:
             raise RefusedError(
                 413, f"the request body is too large (maximum {self.site.settings.body} bytes)"
@@ -263,7 +263,7 @@ class HttpConnection:
             framing = b"transfer-encoding: chunked" if chunked else b"content-length: %d" % length
             self._framing = b"POST / HTTP/1.1\r\n%b\r\n\r\n" % framing
         answer = ResponseEncoder(head=method == "HEAD", old=old, keep=keep)
-        self._incoming_request = request = HttpRequest(self, fields, answer, length, expects)
+        self._incoming_request = request = HttpRequest(self, fields, answer, length, expects_continue)
         if self._active_request is not None:
             self._waiting.append(request)
             return
@@ -273,7 +273,7 @@ class HttpConnection:
         request = self._incoming_request
         assert request is not None
         self._bytes_since_chunk = 0
-        request.expects = False
+        request.expects_continue = False
         request.received += len(body)
         if request.received > self.site.settings.body:
             raise RefusedError(
@@ -289,7 +289,7 @@ class HttpConnection:
         self._bytes_since_chunk = 0
         request.complete = True
         if request is self._active_request:
-            if request.begun:
+            if request.dispatched:
                 request.push()
                 self.set_read_deadline()
             else:
@@ -302,7 +302,7 @@ class HttpConnection:
         return self._header_bytes > 0 or bool(self._url) or self._active_request is not None
 
     def _begin(self, request: HttpRequest) -> None:
-        request.begun = True
+        request.dispatched = True
         request.deadline = self.site.now + self.site.settings.answer
         self.set_read_deadline()
         self.site.dispatch(request)
@@ -314,7 +314,7 @@ class HttpConnection:
             return
         if self._socket is not None:
             self._socket.set_read_deadline()
-        elif active is not None and (active.complete or active.expects or self._paused):
+        elif active is not None and (active.complete or active.expects_continue or self._paused):
             self.deadline = FOREVER
         else:
             self.deadline = self.site.now + self.site.settings.idle
@@ -363,7 +363,7 @@ class HttpConnection:
             self._begin(following)
             self.update_flow_control()
         elif self._refusal is not None:
-            self.refuse(self._refusal.status, self._refusal.words)
+            self.refuse(self._refusal.status, self._refusal.message)
         elif self.site.draining or self._half_closed:
             self.close_when_done()
         else:
@@ -394,7 +394,7 @@ class HttpConnection:
         if broken is not None and broken is not self._active_request:
             self._waiting.remove(broken)
         if self._active_request is None or broken is self._active_request:
-            self.refuse(refusal.status, refusal.words)
+            self.refuse(refusal.status, refusal.message)
         else:
             self._refusal = refusal
 
@@ -403,7 +403,7 @@ class HttpConnection:
         active, self._active_request = self._active_request, None
         if active is not None:
             self._abandon(active)
-            if active.answer.begun:
+            if active.answer.started:
                 if active.answer.until_close:  # without a reset, the truncated response would look complete
                     self.transport.get_extra_info("socket").setsockopt(
                         socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET
@@ -441,7 +441,7 @@ class HttpConnection:
             self._socket.close_for_shutdown()
         elif idle and not self.has_pending_request:
             self.transport.close()
-        elif self._active_request is not None and not self._active_request.answer.begun:
+        elif self._active_request is not None and not self._active_request.answer.started:
             self._active_request.answer.keep = False
 
     def tick(self, now: float) -> None:

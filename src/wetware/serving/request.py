@@ -66,12 +66,12 @@ class HttpRequest:
         length: The declared content length; 0 if there is none.
 
     Attributes:
-        expects: Whether the client is waiting for `100 Continue`, which is sent once the application tries to
-            read the body.
+        expects_continue: Whether the client is waiting for `100 Continue`, which is sent once the application
+            tries to read the body.
         body: Body data that has been received but not yet sent to the process.
         received: The number of body bytes received so far.
         complete: Whether the whole body has been received.
-        begun: Whether the request has been dispatched: a process has it, or it is queued for one.
+        dispatched: Whether the request has been dispatched: a process has it, or it is queued for one.
     """
 
     __slots__ = (
@@ -79,12 +79,12 @@ class HttpRequest:
             "_credit_due",
             "_unacknowledged",
             "answer",
-            "begun",
+            "dispatched",
             "body",
             "complete",
             "connection",
             "deadline",
-            "expects",
+            "expects_continue",
         ),
         *("fields", "length", "number", "received", "worker"),
     )
@@ -95,20 +95,20 @@ class HttpRequest:
         fields: tuple[Any, ...],
         answer: ResponseEncoder,
         length: int,
-        expects: bool,
+        expects_continue: bool,
     ) -> None:
         self.connection = connection
         self.fields = fields
         self.answer = answer
         self.length = length
-        self.expects = expects
+        self.expects_continue = expects_continue
         self.worker: Worker | None = None
         self.number = 0
         self.deadline = FOREVER
         self.body = b""
         self.received = 0
         self.complete = False
-        self.begun = False
+        self.dispatched = False
         self._unacknowledged = 0  # body bytes sent to the application and not yet acknowledged
         self._credit_due = 0  # response bytes not yet acknowledged to the application (`WINDOW_UPDATE`)
 
@@ -124,7 +124,7 @@ class HttpRequest:
             if kind == RESPONSE or kind == RESPONSE_START:  # noqa: PLR1714, SIM109 - faster than `in`
                 status, size = STATUS.unpack_from(content)
                 lines, body = content[4 : 4 + size], content[4 + size :]
-                if answer.begun:
+                if answer.started:
                     raise InvalidResponseError("the application started its response twice")
                 whole = kind == RESPONSE
                 answer.keep = answer.keep and (self.complete or self._is_nearly_complete)
@@ -137,7 +137,7 @@ class HttpRequest:
                 self.deadline = FOREVER
                 self._count_response_bytes(len(body))
             elif kind == BODY_CHUNK or kind == LAST_BODY_CHUNK:  # noqa: PLR1714, SIM109 - as above
-                if not answer.begun:
+                if not answer.started:
                     raise InvalidResponseError("the application sent a body before starting its response")
                 last = kind == LAST_BODY_CHUNK
                 connection.write(answer.encode_chunk(content, last=last))
@@ -147,8 +147,8 @@ class HttpRequest:
                 self._count_response_bytes(len(content))
             elif kind == WINDOW_UPDATE:
                 self._unacknowledged -= LENGTH.unpack(content)[0]
-                if self.expects and not answer.begun:
-                    self.expects = False
+                if self.expects_continue and not answer.started:
+                    self.expects_continue = False
                     self.deadline = connection.site.now + connection.site.settings.answer
                     connection.write(_CONTINUE)
                     connection.set_read_deadline()
@@ -169,7 +169,10 @@ class HttpRequest:
         return False
 
     def lost(self, status: int, why: str) -> None:
-        self.worker, self.begun = None, False  # otherwise `refuse` would cancel the request a second time
+        self.worker, self.dispatched = (
+            None,
+            False,
+        )  # otherwise `refuse` would cancel the request a second time
         self.connection.refuse(status, why)
 
     # --- called by the connection
@@ -185,7 +188,7 @@ class HttpRequest:
 
     @property
     def _is_nearly_complete(self) -> bool:
-        return not self.expects and 0 < self.length <= self.received + MAX_DISCARDED_BYTES
+        return not self.expects_continue and 0 < self.length <= self.received + MAX_DISCARDED_BYTES
 
     def discard_body(self) -> None:
         """Discard the rest of the body, because the response is complete."""
@@ -196,7 +199,7 @@ class HttpRequest:
         if self.worker is not None and (self.body or self.complete):
             body, self.body = self.body, b""
             self._unacknowledged += len(body)
-            if not self.answer.begun:
+            if not self.answer.started:
                 self.deadline = self.connection.site.now + self.connection.site.settings.answer
             self.worker.send_record(BODY_CHUNK, self.number, body, not self.complete)
 

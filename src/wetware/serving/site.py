@@ -87,8 +87,8 @@ class Site:
         workers: The workers that handle requests, each with its process.
         relayed: Connections that the node opened to the site on behalf of remote clients. Those clients may
             still be reading.
-        over: A future that resolves to the application's exit code, either when the site has been drained or
-            when no process could be started.
+        finished: A future that resolves to the application's exit code, either when the site has been drained
+            or when no process could be started.
     """
 
     def __init__(
@@ -104,7 +104,7 @@ class Site:
         self.date = b""
         self.draining = False
         self.responses = [0] * 6  # by the first digit of the status
-        self.over: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+        self.finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._sockets = sockets
         self._tls = tls
         self._launch = launch
@@ -164,7 +164,7 @@ class Site:
     async def ready(self) -> bool:
         """Wait until a process has started. Return False if the site ends first."""
         await self._ready.wait()
-        return not (self.over.done() or self.draining)
+        return not (self.finished.done() or self.draining)
 
     def _tick(self) -> None:
         self.check_deadlines(time.monotonic() - self._started_at)
@@ -178,7 +178,7 @@ class Site:
             connection.tick(now)
         for worker in list(self.workers):
             timeout = self.settings.answer if worker.ready else START_SECONDS
-            if worker.busy and now - worker.since > timeout:
+            if worker.busy and now - worker.busy_since > timeout:
                 log.warning(
                     "a process of %s has not read requests for %g s; replacing it", self.address, timeout
                 )
@@ -239,8 +239,8 @@ class Site:
             await asyncio.sleep(0.01)
 
     def _finish(self, code: int) -> None:
-        if not self.over.done():
-            self.over.set_result(code)
+        if not self.finished.done():
+            self.finished.set_result(code)
         self._ready.set()
 
     async def close(self) -> None:

@@ -151,11 +151,11 @@ class Sites:
         ending = asyncio.ensure_future(leader.monitor())
         try:
             await site.open()
-            either: list[asyncio.Future[Any]] = [ending, site.over]
+            either: list[asyncio.Future[Any]] = [ending, site.finished]
             await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
-            if site.over.done() and leader.stdin is not None:
+            if site.finished.done() and leader.stdin is not None:
                 with contextlib.suppress(BrokenError):  # the leader has already ended
-                    await leader.stdin.write(site.over.result().to_bytes(4, "little"))
+                    await leader.stdin.write(site.finished.result().to_bytes(4, "little"))
                 await ending
         finally:
             ending.cancel()

@@ -1,4 +1,4 @@
-"""The node's side of one application process: its record stream and its open requests."""
+"""The node's handle for a web application's worker process: its message stream and its open requests."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ class Worker(WorkerSlot):
         site: The site, which is notified when the process starts, responds and ends.
 
     Attributes:
-        asked: The process's open requests, by number.
+        requests: The process's open requests, by number.
         ready: Whether the process's application has started.
-        since: The time on the site's clock at which the process became busy.
+        busy_since: The time on the site's clock at which the process became busy.
     """
 
     __slots__ = (
@@ -43,26 +43,26 @@ class Worker(WorkerSlot):
         "_batch_size",
         "_buffer",
         "_channel",
-        "_count",
+        "_last_request_number",
         "_site",
-        "asked",
+        "busy_since",
         "kill",
         "ready",
-        "since",
+        "requests",
     )
 
     def __init__(self, channel: Channel, kill: Callable[[], object], site: Any) -> None:
         super().__init__()
         self._channel = channel
         self._buffer = b""
-        self._count = 0
+        self._last_request_number = 0
         self._batch_size = 0  # size of the last batch, until the process next responds
         self._batch_sent_at = 0.0
         self._site = site
         self.kill = kill
-        self.asked: dict[int, PendingRequest] = {}
+        self.requests: dict[int, PendingRequest] = {}
         self.ready = False
-        self.since = site.now
+        self.busy_since = site.now
         channel.receive(self._on_data, self.ended)
 
     # --- to the process
@@ -71,15 +71,15 @@ class Worker(WorkerSlot):
         """Whether the process has such a large backlog that its clients should be paused."""
         return self._channel.unread > MAX_BACKLOG_BYTES
 
-    def begin(self, asked: list[PendingRequest]) -> None:
+    def begin(self, requests: list[PendingRequest]) -> None:
         """Send requests to the process."""
         records = []
-        for each in asked:
-            self._count = number = (self._count + 1) & 0xFFFFFFFF
+        for each in requests:
+            self._last_request_number = number = (self._last_request_number + 1) & 0xFFFFFFFF
             each.worker, each.number = self, number
-            self.asked[number] = each
+            self.requests[number] = each
             records.append(encode_record(each.record()))
-        self.since = self._site.now
+        self.busy_since = self._site.now
         self._batch_size, self._batch_sent_at = len(records), perf_counter()
         self._channel.feed(records[0] if len(records) == 1 else b"".join(records))
 
@@ -90,17 +90,17 @@ class Worker(WorkerSlot):
         """
         if not self.busy:  # until the process has read the record
             self.busy = True
-            self.since = self._site.now
+            self.busy_since = self._site.now
         self._channel.feed(encode_record((kind, *rest)))
 
-    def forget(self, asked: PendingRequest, *why: int | str) -> None:
+    def forget(self, request: PendingRequest, *why: int | str) -> None:
         """Cancel a request whose client has disconnected.
 
         For a WebSocket, `why` holds the close code and the close reason.
         """
-        if self.asked.pop(asked.number, None) is not None:
+        if self.requests.pop(request.number, None) is not None:
             self.open -= 1
-            self.send_record(CLIENT_DISCONNECTED, asked.number, *why)
+            self.send_record(CLIENT_DISCONNECTED, request.number, *why)
             self._site.on_response_done(self)
 
     def stop(self) -> None:
@@ -121,10 +121,10 @@ class Worker(WorkerSlot):
             if stop > end:
                 break
             at = stop
-            asked = self.asked.get(number)
-            if asked is not None:
-                if asked.handle_record(kind, content[begin:stop]):
-                    self.asked.pop(number, None)
+            request = self.requests.get(number)
+            if request is not None:
+                if request.handle_record(kind, content[begin:stop]):
+                    self.requests.pop(number, None)
                     self.open -= 1
                     self._site.on_response_done(self)
             elif kind == READY and not self.ready:
@@ -143,7 +143,7 @@ class Worker(WorkerSlot):
 
     def fail_requests(self, status: int, why: str) -> None:
         """Fail all requests of the process with a status and a reason."""
-        asked, self.asked = self.asked, {}
+        requests, self.requests = self.requests, {}
         self.open = 0
-        for each in asked.values():
+        for each in requests.values():
             each.lost(status, why)

@@ -1,1 +1,1 @@
-"""Processes as nodes, clients and guests describe them: arguments, snapshots and exit reasons."""
+"""The process types that nodes, clients and guests share: spawn arguments, status and exit reasons."""

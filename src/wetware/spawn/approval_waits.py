@@ -1,7 +1,7 @@
 """Lets a spawner notify a node that a process's calls are waiting for approval.
 
-The leash runs at the spawner, but the time limit, which excludes such waits, is enforced by the node that
-runs the process.
+The proxy that requests the approval (a leash) runs in the spawner, but the time limit, which excludes such
+waits, is enforced by the node that runs the process.
 """
 
 from __future__ import annotations
@@ -56,14 +56,14 @@ class _ApprovalWaitNotifier(Asking_Server):
         return {"asked": not asked}
 
 
-async def track_approval_waits(asking: Asking, watch: Stopwatch) -> None:
+async def track_approval_waits(notifier: Asking, watch: Stopwatch) -> None:
     """Run the stopwatch `watch` whenever the remote spawner reports that it is waiting for approval.
 
     Return when the connection to the spawner fails.
     """
     try:
         while True:
-            if (await asking.changed(asked=watch.is_running)).asked:
+            if (await notifier.changed(asked=watch.is_running)).asked:
                 watch.start()
             else:
                 watch.stop()

@@ -178,7 +178,9 @@ class _ExportedObject(HostObject_Server):
                 return _error_reply(error)
             except Exception:  # noqa: BLE001 - the function may raise anything
                 _log.exception("a host function called by a guest failed")
-                return _error_reply(RuntimeError("the host's function has failed; its log says why"))
+                return _error_reply(
+                    RuntimeError("the host's function has failed; see the host's log for the cause")
+                )
 
 
 def _error_reply(error: Exception) -> dict[str, str]:

@@ -100,7 +100,7 @@ class Input:
 
 
 class Output:
-    """One captured output stream of a process. Reading consumes the data."""
+    """A process's captured stdout or stderr. Reading consumes the data."""
 
     __slots__ = ("_read",)
 

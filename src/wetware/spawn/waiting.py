@@ -1,6 +1,6 @@
 """Time limits that exclude time spent waiting for approval.
 
-A granted capability may be on a leash that holds a call until a person approves it.
+A granted capability may be wrapped in a proxy (a leash) that delays a call until a person approves it.
 """
 
 from __future__ import annotations

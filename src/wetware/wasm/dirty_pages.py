@@ -49,7 +49,7 @@ class DirtyPageScanner:
     """Finds the dirty pages of a private mapping."""
 
     def __init__(self) -> None:
-        self._found = ctypes.create_string_buffer(_MAX_REGIONS * _REGION.size)
+        self._regions_buffer = ctypes.create_string_buffer(_MAX_REGIONS * _REGION.size)
         self._lock = threading.Lock()
         self._map: OwnedFile | None = None
         self._pid = 0
@@ -74,7 +74,7 @@ class DirtyPageScanner:
             try:
                 wanted = bytearray(
                     _SCAN.pack(
-                        *(_SCAN.size, 0, start, end, 0, ctypes.addressof(self._found), _MAX_REGIONS),
+                        *(_SCAN.size, 0, start, end, 0, ctypes.addressof(self._regions_buffer), _MAX_REGIONS),
                         # pages that are not file-backed, and are present or swapped
                         *(MAX_RESIDENT_BYTES // PAGE, _FILE, _FILE, _PRESENT | _SWAPPED, 0),
                     )
@@ -82,7 +82,7 @@ class DirtyPageScanner:
                 count = fcntl.ioctl(self._open().descriptor, _PAGEMAP_SCAN, wanted)
             except OSError:
                 return None
-            return ctypes.string_at(self._found, count * _REGION.size), _SCAN.unpack(wanted)[4]
+            return ctypes.string_at(self._regions_buffer, count * _REGION.size), _SCAN.unpack(wanted)[4]
 
     def all(self, start: int, end: int) -> Iterator[tuple[int, int]]:
         """Yield the (start, end) of each dirty range, or the whole range if scanning is unsupported."""

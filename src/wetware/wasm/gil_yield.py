@@ -47,8 +47,17 @@ class GilYield:
     """
 
     __slots__ = (
-        *("_busy_check_seconds", "_checked_at", "_loop", "_now", "_rest", "_seconds", "_wanted", "_watching"),
-        *("_worked", "_cpu_at_check"),
+        *(
+            "_busy_check_seconds",
+            "_checked_at",
+            "_loop",
+            "_now",
+            "_sleep",
+            "_seconds",
+            "_others_have_work",
+            "_watching",
+        ),
+        *("_thread_cpu_ns", "_cpu_at_check"),
         "handle",
     )
 
@@ -63,12 +72,12 @@ class GilYield:
         rest: Callable[[float], None] = time.sleep,
     ) -> None:
         self._loop = loop
-        self._wanted = wanted
+        self._others_have_work = wanted
         self._seconds = seconds
         self._busy_check_seconds = WORK_TO_PAUSE_RATIO * seconds
         self._now = now
-        self._worked = worked
-        self._rest = rest
+        self._thread_cpu_ns = worked
+        self._sleep = rest
         self._watching = False
         self._checked_at = self._cpu_at_check = 0
         self.handle: TimerHandle | None = None
@@ -83,17 +92,17 @@ class GilYield:
             self._schedule_check(self._busy_check_seconds)
 
     def _schedule_check(self, seconds: float) -> None:
-        self._checked_at, self._cpu_at_check = self._now(), self._worked()
+        self._checked_at, self._cpu_at_check = self._now(), self._thread_cpu_ns()
         self.handle = self._loop.call_later(seconds, self.check)
 
     def check(self) -> None:
         """Pause the loop if it has been busy since the last check."""
-        if not self._wanted():
+        if not self._others_have_work():
             self._watching = False
             return
-        busy = self._worked() - self._cpu_at_check >= _BUSY_FRACTION * (self._now() - self._checked_at)
+        busy = self._thread_cpu_ns() - self._cpu_at_check >= _BUSY_FRACTION * (self._now() - self._checked_at)
         if busy:
-            self._rest(self._seconds)
+            self._sleep(self._seconds)
         self._schedule_check(
             self._busy_check_seconds if busy else max(IDLE_CHECK_SECONDS, self._busy_check_seconds)
         )

@@ -109,7 +109,7 @@ class MemoryCopy:
     def __init__(self, memory: _Memory) -> None:
         self._latest, self._size = memory.latest, memory.size
         # Read this now: a later copy may finish its image first, and that would include later writes.
-        self._before = memory.latest.image
+        self._previous_image = memory.latest.image
         written = list(merge_parts(memory.dirty_pages(DIRTY_PAGE_SCANNER)))
         # Use huge pages if available: a fault per small page would take longer than the copy itself.
         self._content = mmap.mmap(
@@ -128,13 +128,13 @@ class MemoryCopy:
 
     def image(self) -> MemoryImage:
         """Build the image of the memory as it was copied. May run on any thread. Raises `OSError`."""
-        made = self._before.derive(self._size, _changed_pages(self._parts, self._before))
+        made = self._previous_image.derive(self._size, _changed_pages(self._parts, self._previous_image))
         self._latest.image = made
         return made
 
 
 class _Memory:
-    """One linear memory: a private mapping of an image, followed by address space into which it can grow."""
+    """A linear memory: a private mapping of an image, followed by address space into which it can grow."""
 
     __slots__ = (
         "_guard_bytes",

@@ -129,7 +129,7 @@ def _round_to_pages(size: int) -> int:
 
 
 class Memory:
-    """One zero-initialized linear memory.
+    """A zero-initialized linear memory.
 
     Args:
         size: The initial size in bytes.
@@ -221,7 +221,7 @@ class Memories:
         self._live_memories: dict[int, Any] = {}
         self._known_sizes: dict[int, int] = {}  # the size that each memory has for its store
         self._borrowed: set[int] = set()  # the memories that belong to another store
-        self._of_threads: set[int] = set()  # the memories that are freed before their process ends
+        self._thread_memories: set[int] = set()  # the memories that are freed before their process ends
         self._lock = threading.Lock()
         self._pool: dict[int, list[Memory]] = {}  # zeroed memories, by size
         self._numbers = itertools.count(1)
@@ -313,7 +313,7 @@ class Memories:
                     return wasmtime_error("cannot allocate memory: the memory limit is reached")
                 memory.owner = owner
                 if in_thread:
-                    self._of_threads.add(number)
+                    self._thread_memories.add(number)
             self._live_memories[number], self._known_sizes[number] = memory, memory.size
             ctypes.memmove(out, struct.pack("Q", number) + self._functions, 32)
         except BaseException as error:  # noqa: BLE001 - invariant 3
@@ -355,8 +355,8 @@ class Memories:
         if number in self._borrowed:
             self._borrowed.remove(number)
             return
-        if number in self._of_threads:
-            self._of_threads.remove(number)
+        if number in self._thread_memories:
+            self._thread_memories.remove(number)
             memory.owner.charge_memory(-memory.size)
         memory.owner = None
         self.release(memory)

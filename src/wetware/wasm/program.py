@@ -118,13 +118,13 @@ class Program:
     spent_ns = 0
 
     __slots__ = (
-        "_brief_after",
         "_budget_of",
         "_budgets",
-        "_kept",
+        "_is_cached",
         "_pinned",
+        "_required_streak",
         "_running",
-        "_streak",
+        "_short_slice_streak",
         "accepts",
         "brief",
         "bytecode",
@@ -157,37 +157,37 @@ class Program:
         self.brief = False
         self.first_ns = 0
         self.debt = 0
-        self._streak = 0
-        self._brief_after = INITIAL_SHORT_SLICE_STREAK
+        self._short_slice_streak = 0
+        self._required_streak = INITIAL_SHORT_SLICE_STREAK
         self._budget_of = budget_of
         self._budgets: dict[int, MemoryBudget] = {}
         self.bytecode = bytecode
-        self._kept = False
+        self._is_cached = False
         self._pinned = False
         self._running = 0
 
     # --- ownership ---
     def keep(self, *, pinned: bool) -> None:
         """Record that the loader has cached the program. `pinned` says whether its bytes are pinned."""
-        self._kept = True
+        self._is_cached = True
         self._pinned = pinned
 
     def drop(self) -> None:
         """Record that the loader no longer caches the program. Its processes keep running."""
-        self._kept = False
+        self._is_cached = False
         self._unpin_if_unused()
 
     def process_started(self) -> None:
         """Count a new process. The program's bytes stay pinned in the cache while it has processes."""
         self._running += 1
-        if not self._kept and not self._pinned:
+        if not self._is_cached and not self._pinned:
             with contextlib.suppress(NotCachedError):
                 self.bytecode.pin(self.cid)
                 self._pinned = True
 
     def process_ended(self) -> None:
         self._running -= 1
-        if not self._kept:
+        if not self._is_cached:
             self._unpin_if_unused()
 
     def _unpin_if_unused(self) -> None:
@@ -207,14 +207,14 @@ class Program:
         """
         if brief:
             # A clock tick can cut any slice short, so a preempted slice proves nothing.
-            self._streak += not spent
-            if self._streak >= PENALTY_RESET_FACTOR * self._brief_after:
-                self._brief_after = INITIAL_SHORT_SLICE_STREAK
+            self._short_slice_streak += not spent
+            if self._short_slice_streak >= PENALTY_RESET_FACTOR * self._required_streak:
+                self._required_streak = INITIAL_SHORT_SLICE_STREAK
         else:
             if self.brief:  # it blocked the loop, so require a longer streak next time
-                self._brief_after = min(2 * self._brief_after, MAX_SHORT_SLICE_STREAK)
-            self._streak = 0
-        self.brief = self._streak >= self._brief_after
+                self._required_streak = min(2 * self._required_streak, MAX_SHORT_SLICE_STREAK)
+            self._short_slice_streak = 0
+        self.brief = self._short_slice_streak >= self._required_streak
 
     # --- methods for fibers ---
     def budget(self, memory: int) -> MemoryBudget:

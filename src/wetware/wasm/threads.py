@@ -61,7 +61,7 @@ _read_attributes: Final = attrgetter(*_PER_THREAD_ATTRIBUTES)
 
 
 class Thread:
-    """One thread of a process.
+    """The scheduling state of a guest thread.
 
     Attributes:
         identifier: The guest's number for the thread; 0 for the main thread.

@@ -47,7 +47,7 @@ class JobSpec(CommonWorkSpec, total=False):
 
 
 class Attempt(NamedTuple):
-    """One attempt to run a job, or to run a durable function until its next suspension.
+    """An attempt to run a job, or to run a durable function until its next suspension.
 
     Attributes:
         number: its number, from 1.

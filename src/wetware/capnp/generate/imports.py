@@ -2,7 +2,7 @@
 
 Invariants:
 
-1. The standard's modules and the project's own are installed: they are imported by their names.
+1. The modules of the standard schemas and of wetware's own schemas are installed, and are imported by name.
 2. Every other module is found when the importing one is loaded (`wetware.capnp.schema_modules`): the folder
    that a module is generated into says little about where it will be imported from. Type checkers see a
    static import based on that folder.

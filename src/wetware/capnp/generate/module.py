@@ -60,8 +60,8 @@ def write_module(nodes: Mapping[int, Node], file: RequestedFile, *, package: boo
     late = [line for name, lines in modules if name not in plan.base_modules for line in lines]
     for lines in (early, *(unit.body for unit in ordered), late, constants):
         out += ["", *lines] if lines else []
-    if spelled := [line for unit in ordered for line in unit.spelled]:
-        out += ["", "if not _rt.TYPE_CHECKING:", *indent(spelled)]
+    if schema_names := [line for unit in ordered for line in unit.schema_names]:
+        out += ["", "if not _rt.TYPE_CHECKING:", *indent(schema_names)]
     if fields := [line for unit in ordered for line in unit.fields]:
         out += ["", "if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries", *indent(fields)]
     return "\n".join(out) + "\n"
@@ -75,13 +75,13 @@ class GeneratedNode:
         bases: the names of its base classes in this module.
         body: the source lines of its classes.
         fields: the source lines of the `TypedDict` that describes its fields.
-        spelled: the statement that records the names that an enum's values have in the schema.
+        schema_names: the statement that records the names that an enum's values have in the schema.
     """
 
     bases: list[str] = field(default_factory=list)
     body: list[str] = field(default_factory=list)
     fields: list[str] = field(default_factory=list)
-    spelled: list[str] = field(default_factory=list)
+    schema_names: list[str] = field(default_factory=list)
 
 
 def write_node(plan: NamingPlan, node: Node, brand: Brand, units: dict[str, GeneratedNode]) -> None:
@@ -91,8 +91,8 @@ def write_node(plan: NamingPlan, node: Node, brand: Brand, units: dict[str, Gene
     own = GeneratedNode()
     if isinstance(node, EnumNode):
         own.body = enum(plan, node)
-        spelled = {name: one.name for name, one in enumerants(node) if to_camel_case(name) != one.name}
-        own.spelled = [f"{plan.name(node.id)}._spelled = {spelled!r}"] if spelled else []
+        schema_names = {name: one.name for name, one in enumerants(node) if to_camel_case(name) != one.name}
+        own.schema_names = [f"{plan.name(node.id)}._spelled = {schema_names!r}"] if schema_names else []
     elif isinstance(node, StructNode):
         writer = StructWriter(plan, node, brand)
         own.body = [*writer.reader(), *writer.builder(), *writer.pipeline()]

@@ -1,4 +1,4 @@
-"""Which Python name each schema node gets, in which module, and how types are spelled in annotations.
+"""Assigns a Python name and module to each schema node, and formats types for annotations.
 
 Invariants:
 
@@ -90,7 +90,7 @@ class NamingPlan:
         imports: the modules referenced so far.
         constants: the names of this file's constants.
         base_modules: the modules that define base classes of this module's classes.
-        special: the names of generic nodes with bound parameters.
+        bound_names: the names of generic nodes with bound parameters.
         others: the naming plans of other schema files.
         waiting: the instantiations of generic types that still have to be generated.
     """
@@ -102,7 +102,7 @@ class NamingPlan:
     names: Names = field(default_factory=Names)
     constants: dict[int, str] = field(default_factory=dict)
     base_modules: set[str] = field(default_factory=set)
-    special: dict[tuple[int, Brand], str] = field(default_factory=dict)
+    bound_names: dict[tuple[int, Brand], str] = field(default_factory=dict)
     waiting: list[tuple[int, Brand]] = field(default_factory=list)
     others: dict[int, NamingPlan] = field(default_factory=dict)
 
@@ -248,12 +248,12 @@ class NamingPlan:
         if self.is_empty(self.nodes.get(node_id)):
             return "_rt.Empty"
         if brand and not isinstance(self.nodes.get(node_id), EnumNode):
-            made = self.special.get((node_id, brand))
+            made = self.bound_names.get((node_id, brand))
             if made is None:
                 made = self.names.reserve(self.local_name(node_id) + brand_label(self.nodes, brand))
                 for suffix in CLASS_SUFFIXES:
                     self.names.reserve(f"{made}_{suffix}")
-                self.special[node_id, brand] = made
+                self.bound_names[node_id, brand] = made
                 self.waiting.append((node_id, brand))
             return made
         if node_id in self.flat:

@@ -190,8 +190,8 @@ class StructWriter:
     def pipeline(self) -> list[str]:
         """Return the source lines of the struct's promise classes.
 
-        One class represents the struct inside pending results. The other represents a pending call that
-        returns the struct.
+        The first class represents the struct inside pending results. The second represents a pending call
+        that returns the struct.
         """
         if self.plan.is_params(self.node):
             return []

@@ -1,4 +1,4 @@
-"""Keeps handed-off capabilities revocable by the vats that passed them on.
+"""Lets a capability be revoked even after a three-party handoff has given its recipient direct access.
 
 Before a handoff, every call passes through the giver, so disconnecting the giver ends the capability and
 everything that was obtained through it. Afterwards a membrane at the host takes the giver's place.
@@ -28,7 +28,7 @@ MAX_CAPABILITIES: Final = 32768
 
 
 class Delegations:
-    """The capabilities of one vat that have been handed off."""
+    """Tracks the local capabilities that peers have handed off to third parties."""
 
     def __init__(self) -> None:
         self._membranes: dict[frozenset[bytes], Membrane] = {}

@@ -45,15 +45,15 @@ class GiverNetwork:
         return asyncio.get_running_loop().call_later(seconds, callback)
 
     def allows_giver(self, giver: bytes) -> bool:  # noqa: ARG002 - as in `Network`
-        """Refuse every giver."""
+        """Return False: this program takes no part in handoffs that its peers start."""
         return False
 
     def allows_recipient(self, recipient: bytes) -> bool:  # noqa: ARG002
-        """Refuse every recipient."""
+        """Return False: this program provides no capabilities to third parties."""
         return False
 
     def is_transferable(self, cap: Cap) -> bool:  # noqa: ARG002
-        """Mark no capability as transferable."""
+        """Return False: this program's own capabilities cannot be handed off."""
         return False
 
     def delegate(self, cap: Cap, giver: bytes) -> Cap | None:  # noqa: ARG002

@@ -45,17 +45,17 @@ class HandlerTask:
         "context",
         "first",
         "handler",
-        "parked",
         "started",
         "streaming",
         "task",
+        "wakeup",
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop, failures: FailureLog) -> None:
         self._failures = failures
         self.context = contextvars.copy_context()
         self.base = self.context.copy()
-        self.parked: asyncio.Future[None] = loop.create_future()
+        self.wakeup: asyncio.Future[None] = loop.create_future()
         self.handler: Coroutine[Any, Any, Any] | None = None
         self.first: Any = None
         self.call: LocalCall | None = None
@@ -84,7 +84,7 @@ class HandlerTask:
         self.started = True
         error: BaseException | None = None
         try:
-            await self.parked
+            await self.wakeup
         except asyncio.CancelledError as cancelled:
             if self.handler is None:
                 return
@@ -118,8 +118,8 @@ class HandlerTask:
         self.first = first
         self.call = call
         call.stop = self.task.cancel
-        if not self.parked.done():
-            self.parked.set_result(None)
+        if not self.wakeup.done():
+            self.wakeup.set_result(None)
 
 
 @types.coroutine
@@ -157,7 +157,7 @@ def settle_with_result(call: LocalCall, result: Any) -> None:
         if not call.is_linked:
             call.finish(_EMPTY, None)
     elif result is hooks.LATER:
-        if call.unwanted:
+        if call.cancel_requested:
             call.cancel_if_unused()
     elif isinstance(result, Answer):
         call.link(result)

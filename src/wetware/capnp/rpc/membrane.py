@@ -1,4 +1,4 @@
-"""Membranes: a boundary around capabilities of any interface, which checks every call that crosses it.
+"""Membranes: revocable proxies that check every call, and also wrap the capabilities that calls carry.
 
     membrane = Membrane(only(methods(Echo, "ping")))
     limited = membrane.wrap(echo)  # hand this out; `membrane.revoke()` ends it and all that it returned
@@ -140,7 +140,7 @@ def only(methods: set[tuple[int, int]]) -> Check:
 
 
 class Membrane:
-    """A boundary around capabilities: any capability that passes through a wrapped one is wrapped too.
+    """Wraps capabilities in revocable proxies. Capabilities in their calls and results are wrapped too.
 
     Args:
         check: decides whether each call is allowed; None allows all calls.
@@ -366,7 +366,7 @@ def check_failure_error(error: Exception) -> WetwareError:
 
 
 class _Wrapper(Cap):
-    """A capability seen through a membrane."""
+    """A proxy for a capability, whose calls are checked by a membrane."""
 
     __slots__ = ("depth", "inner", "inward", "membrane")
 

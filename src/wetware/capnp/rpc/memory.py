@@ -1,4 +1,4 @@
-"""In-process connections: a pair of links on one loop, and a pipe whose bytes the caller moves.
+"""In-process connections: a connected pair on one event loop, and a pipe whose owner transfers the bytes.
 
 Invariants:
 
@@ -30,7 +30,7 @@ __all__ = ["MemoryLink", "Pipe"]
 
 
 class MemoryLink(Link):
-    """One end of an in-process connection."""
+    """The transport of an in-process connection. Each end has its own instance."""
 
     def __init__(self, runner: Runner, bootstrap: Callable[[], Cap | None] | None, options: Options) -> None:
         super().__init__(runner, bootstrap, options)
@@ -39,7 +39,7 @@ class MemoryLink(Link):
         self._scheduled = False
 
     def join(self, other: MemoryLink) -> None:
-        """Connect two ends."""
+        """Connect this end of the connection to the other end."""
         self._other, other._other = other, self
 
     def send(self, pieces: list[Any]) -> None:
@@ -112,24 +112,24 @@ class Pipe(Link):
         super().__init__(runner, bootstrap, options)
         self._put = put
         self._changed = changed
-        self._held = bytearray()
+        self._unsent = bytearray()
         self._full = False
-        self._shut = False
-        self._open = True
+        self._is_shut_down = False
+        self._was_accepting_input = True
 
     def feed(self, data: bytes) -> bool:
         """Receive bytes from the peer; return whether more are accepted now.
 
         If the result is False, wait for the `changed` callback before passing more bytes.
         """
-        if not self._shut:
+        if not self._is_shut_down:
             self._process_input(self.peer.feed, data)
-        return not self._shut and (not self.peer.held or self.should_read)
+        return not self._is_shut_down and (not self.peer.held or self.should_read)
 
     @property
     def accepts_input(self) -> bool:
         """Whether `feed` accepts bytes now."""
-        return not self._shut and self.should_read
+        return not self._is_shut_down and self.should_read
 
     @property
     def waiting(self) -> int:
@@ -139,41 +139,41 @@ class Pipe(Link):
     @property
     def at_end(self) -> bool:
         """Whether the pipe has ended."""
-        return self._shut
+        return self._is_shut_down
 
     def resume_sending(self) -> None:
         """Resume sending, because the `put` callback accepts bytes again."""
         self._full = False
         self.peer.encoder.probe = None
-        if self._held:
-            held, self._held = self._held, bytearray()
+        if self._unsent:
+            held, self._unsent = self._unsent, bytearray()
             self.send([held])
         self.drained()
 
     def send(self, pieces: list[Any]) -> None:
         """Pass the bytes to the `put` callback, or queue them if the callback cannot accept more."""
-        if self._shut:
+        if self._is_shut_down:
             return
         content = pieces[0] if len(pieces) == 1 else b"".join(pieces)
         if self._full:
-            self._held += content
+            self._unsent += content
             self._changed()
         elif not self._put(content):
             self._full = True
-            self.peer.encoder.probe = self._held.__len__
+            self.peer.encoder.probe = self._unsent.__len__
 
     def update_flow_control(self) -> None:
-        was_open, self._open = self._open, self.accepts_input
-        if self._open and not was_open:
+        was_open, self._was_accepting_input = self._was_accepting_input, self.accepts_input
+        if self._was_accepting_input and not was_open:
             self._changed()
 
     def close_gracefully(self) -> None:
         """Stop reading, and pass the queued bytes to `put`."""
-        if not self._shut:
-            self._shut = True
-            if self._held:
-                self._put(self._held)
-                self._held = bytearray()
+        if not self._is_shut_down:
+            self._is_shut_down = True
+            if self._unsent:
+                self._put(self._unsent)
+                self._unsent = bytearray()
             self.peer.encoder.probe = None
             self._changed()
 
@@ -187,7 +187,7 @@ class Pipe(Link):
         self.peer.connection.disconnect(DisconnectedError(why))
         self.runner.agenda.run()
         self.peer.encoder.take()
-        self._held.clear()
+        self._unsent.clear()
         self.end(why)
 
     async def close(self) -> None:

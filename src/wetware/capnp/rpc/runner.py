@@ -60,9 +60,9 @@ class Runner:
 
     __slots__ = (
         "__weakref__",
-        "_carrier",
         "_ident",
         "_scheduled",
+        "_spare_task",
         "agenda",
         "buffer",
         "failures",
@@ -76,7 +76,7 @@ class Runner:
         self.loop = loop
         self.agenda = CallbackQueue(self._wake)
         self.buffer = memoryview(bytearray(256 << 10))
-        self._carrier: HandlerTask | None = None
+        self._spare_task: HandlerTask | None = None
         self._scheduled = False
         self._ident = threading.get_ident()
         self.failures = FailureLog(log)
@@ -136,11 +136,11 @@ class Runner:
         handler: Coroutine[Any, Any, Any] = method[1](server, params.reader(), call)
         call.params = None
         loop = self.loop
-        carrier = self._carrier
-        if carrier is None or carrier.parked.done():
-            carrier = HandlerTask(loop, self.failures)
-            self._carrier = carrier
-        task, context = carrier.task, carrier.context
+        spare_task = self._spare_task
+        if spare_task is None or spare_task.wakeup.done():
+            spare_task = HandlerTask(loop, self.failures)
+            self._spare_task = spare_task
+        task, context = spare_task.task, spare_task.context
         outer = asyncio.current_task(loop)
         if outer is not None:
             _leave(loop, outer)
@@ -153,24 +153,24 @@ class Runner:
                 call.finish(result, None)
             else:
                 settle_with_result(call, result)
-            if context != carrier.base:
-                carrier.parked.cancel()
-                self._carrier = None
+            if context != spare_task.base:
+                spare_task.wakeup.cancel()
+                self._spare_task = None
         except BaseException as error:  # noqa: BLE001 - rule 3
             serial = is_serial(call)
             settle_with_error(call, error, self.failures)
             if serial:
                 streaming_order_of(cap).end(call.failure)
-            if context != carrier.base:
-                carrier.parked.cancel()
-                self._carrier = None
+            if context != spare_task.base:
+                spare_task.wakeup.cancel()
+                self._spare_task = None
         else:
-            self._carrier = None
+            self._spare_task = None
             if is_serial(call):
-                carrier.streaming = streaming_order_of(cap)
-                carrier.streaming.begin()
-            carrier.adopt(handler, waits_for, call)
-            if call.unwanted:
+                spare_task.streaming = streaming_order_of(cap)
+                spare_task.streaming.begin()
+            spare_task.adopt(handler, waits_for, call)
+            if call.cancel_requested:
                 self.agenda.post(LocalCall.cancel_if_unused, call)
         finally:
             _leave(loop, task)

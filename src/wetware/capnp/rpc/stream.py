@@ -1,4 +1,4 @@
-"""Flow control for streaming calls: a window of bytes in flight per capability.
+"""Flow control for streaming calls, which limits the bytes in flight to each capability.
 
 Invariants:
 

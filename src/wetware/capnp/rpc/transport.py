@@ -243,13 +243,13 @@ class StreamLink(Link):
         runner: Runner,
         bootstrap: Callable[[], Cap | None] | None,
         options: Options,
-        made: Callable[[StreamLink], None] | None = None,
+        on_connected: Callable[[StreamLink], None] | None = None,
     ) -> None:
         super().__init__(runner, bootstrap, options)
         self._transport: asyncio.Transport | None = None
-        self._made = made
+        self._on_connected = on_connected
         self._reading = True
-        self._direct = False
+        self._reading_into_message = False
         self._received_since_check = True
         self.silent = 0.0
         self._write_stall_seconds = 0.0
@@ -257,7 +257,7 @@ class StreamLink(Link):
         self.peer_name = "the peer"
         self._written = 0
         self._bytes_written = 0
-        self._messages = 0
+        self._messages_at_last_check = 0
         self._watch: asyncio.TimerHandle | None = None
         self._closing = False
         self._questions = self.peer.connection.questions
@@ -290,22 +290,22 @@ class StreamLink(Link):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._tcp = sock if hasattr(socket, "SO_RCVLOWAT") else None
         self._schedule_watch()
-        if self._made is not None:
-            self._made(self)
+        if self._on_connected is not None:
+            self._on_connected(self)
         if self.peer.encoder.pieces:
             self._wake()
 
     def get_buffer(self, sizehint: int) -> memoryview:  # noqa: ARG002 - the signature is asyncio's
         """Return the buffer for the next read."""
         room = self.peer.receive_buffer()
-        self._direct = room is not None
+        self._reading_into_message = room is not None
         return self.runner.buffer if room is None else room
 
     def buffer_updated(self, nbytes: int) -> None:
         """Handle bytes that were read into the buffer."""
         self._received_since_check = True
         self.runner.turns.begin_read()
-        if self._direct:
+        if self._reading_into_message:
             self._process_input(self.peer.buffer_updated, nbytes)
         else:
             self._process_input(self.peer.feed, bytes(self.runner.buffer[:nbytes]))
@@ -441,9 +441,11 @@ class StreamLink(Link):
                 peer.encoder.ping()
         partial = peer.partial_message_bytes
         self._partial_message_seconds = (
-            self._partial_message_seconds + tick if partial and peer.messages_in == self._messages else 0.0
+            self._partial_message_seconds + tick
+            if partial and peer.messages_in == self._messages_at_last_check
+            else 0.0
         )
-        self._messages = peer.messages_in
+        self._messages_at_last_check = peer.messages_in
         if self._write_stall_seconds >= options.patience:
             self.kill("timed out: the peer is not reading")
         elif self.silent >= options.keep_alive + options.patience:

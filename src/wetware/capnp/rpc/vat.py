@@ -1,4 +1,4 @@
-"""Vats and their connections: the public interface of the RPC layer.
+"""RPC endpoints ("vats") and their connections: the public interface of the RPC layer.
 
     async with Vat(Echo()) as vat:  # offers an object to every peer
         await vat.listen_unix("/run/echo.sock")
@@ -70,7 +70,7 @@ def method_name(interface_id: int, method_id: int) -> str:
 
 
 class Connection:
-    """One connection.
+    """An RPC connection to a peer.
 
     Attributes:
         link: its transport, for use by tools.

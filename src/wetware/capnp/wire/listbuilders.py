@@ -1,4 +1,4 @@
-"""Writing lists: the readers of `lists` with assignment to elements.
+"""Writable lists, which extend the list readers of `lists` with assignment to elements.
 
 Invariants:
 

@@ -5,7 +5,8 @@ Invariants:
 1. A segment is a buffer of whole words (8 bytes). Readers never copy it; builders own a `bytearray` that
    grows.
 2. Every pointer followed is charged to `budget` in words (64 for each zero-size element), so the work that a
-   message can cause is bounded by its limits and not by what it claims (`tests/capnp/test_wire_limits.py`).
+   message can cause is bounded by the reader's limits, not by the sizes that the message declares
+   (`tests/capnp/test_wire_limits.py`).
 3. A large object read again through the same pointer costs one 64th: re-reading a field is cheap, but an
    amplification attack still hits the limit.
 4. A builder's segments reserve their first word for the frame header: a single-segment message is framed

@@ -5,8 +5,8 @@ Invariants:
 1. A struct is three byte offsets into one segment: data `[_o, _p)`, pointers `[_p, _e)`. Both sections lie
    inside the segment; this is checked before a reader is created. A field beyond its section (written with an
    older schema) reads as its default.
-2. The element of a primitive list read as a struct is the same thing with a short data section, the element
-   of a pointer list one with an empty data section: list upgrades need no further cases.
+2. An element of a primitive list is read as a struct with a short data section, and an element of a pointer
+   list as a struct with an empty data section. Upgraded lists therefore need no special handling.
 3. Generated code folds offsets and masks into constants and reads data fields by itself; pointer fields come
    here.
 

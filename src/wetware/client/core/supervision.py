@@ -203,7 +203,7 @@ class Supervision:
         # ordered by restart time for `one-for-one`; otherwise by position, starting at `_not_before`.
         self._to_stop: list[int] = []
         self._to_start: list[tuple[float, int]] = []
-        self._first = 0  # the first child whose initial start is still pending
+        self._first_unstarted = 0  # the first child whose initial start is still pending
         self._not_before = 0.0
         if self._one_for_one:
             self._queue_first_start()
@@ -345,14 +345,14 @@ class Supervision:
 
     def _mark_first_start(self, child: _Child) -> None:
         child.begun = True
-        if self._one_for_one and child.at == self._first:
-            self._first += 1
+        if self._one_for_one and child.at == self._first_unstarted:
+            self._first_unstarted += 1
             self._queue_first_start()
 
     def _queue_first_start(self) -> None:
         """Queue the next child for its first start, now that all earlier children have been started once."""
-        if self._first < len(self._children):
-            heappush(self._to_start, (0.0, self._first))
+        if self._first_unstarted < len(self._children):
+            heappush(self._to_start, (0.0, self._first_unstarted))
 
     def _stop_later(self, child: _Child) -> None:
         if child.state in (_UP, _STARTING) and not child.to_stop:

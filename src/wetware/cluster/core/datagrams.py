@@ -103,14 +103,14 @@ class ReceivedDatagram:
         sender: the peer id in the datagram; any holder of the cluster key could have forged it.
         message: the message; empty in a greeting (a handshake datagram).
         reply: whether to answer with a greeting, since the sender does not know this node's session.
-        met: whether this datagram is the reply to a greeting that this node sent.
+        is_greeting_reply: whether this datagram is the reply to a greeting that this node sent.
         session: the sender's session, for the reply.
     """
 
     sender: PeerId
     message: bytes = b""
     reply: bool = False
-    met: bool = False
+    is_greeting_reply: bool = False
     session: int = 0
 
 
@@ -200,7 +200,7 @@ class Datagrams:
         self._sessions.move_to_end(sender)
         if len(self._sessions) > _MAX_WINDOWS:
             self._sessions.popitem(last=False)
-        return ReceivedDatagram(sender, message, met=not message)
+        return ReceivedDatagram(sender, message, is_greeting_reply=not message)
 
     def _window(self, sender: PeerId, session: int) -> ReplayWindow:
         window = self._windows.get((sender, session))

@@ -1,4 +1,4 @@
-"""Dissemination: which rumours a node forwards, and for how many rounds.
+"""Decides which membership updates (rumours) a node forwards by gossip, and for how many rounds.
 
 Invariants:
 
@@ -85,7 +85,7 @@ class Dissemination:
         )
 
     def round(
-        self, table: Table, tombstones: Tombstones, now: float, *, at: float, gather: float
+        self, table: Table, tombstones: Tombstones, now: float, *, at: float, batch_delay: float
     ) -> list[News]:
         """Return the messages for one gossip round.
 
@@ -94,14 +94,14 @@ class Dissemination:
             tombstones: the tombstones, from which the obituaries are taken.
             now: the current time on the node's own clock, on which the ages of heartbeats are measured.
             at: the current time on the machine's clock, as for `is_due`.
-            gather: if this round includes the batched heartbeats, the delay in seconds until the next round
-                that includes them.
+            batch_delay: if this round includes the batched heartbeats, the delay in seconds until the next
+                round that includes them.
         """
         records = [record for peer in self._changes if (record := table.get(peer)) is not None]
         if at >= self.next_batch_time:
             records += self._batched_heartbeats.values()
             self._batched_heartbeats.clear()
-            self.next_batch_time = at + gather
+            self.next_batch_time = at + batch_delay
         beats = [(record.beat, max(now - record.heard, 0.0)) for record in records]
         deaths = [obituary for peer in self._deaths if (obituary := tombstones.obituary(peer)) is not None]
         self._changes = {peer: left - 1 for peer, left in self._changes.items() if left > 1}

@@ -97,7 +97,7 @@ class Gossip:
     def __init__(
         self,
         me: PeerId,
-        voice: GossipSigner,
+        signer: GossipSigner,
         epoch: int,
         random: Random,
         now: float,
@@ -109,7 +109,7 @@ class Gossip:
 
         Args:
             me: this node.
-            voice: signs this node's heartbeats and death notices (obituaries).
+            signer: signs this node's heartbeats and death notices (obituaries).
             epoch: the boot epoch, such as the wall clock in nanoseconds at the node's start.
             random: the generator for jitter and for choosing nodes.
             now: the current monotonic time in seconds.
@@ -121,20 +121,20 @@ class Gossip:
         self.settings = settings or Settings()
         self.member_list = MemberList(me, self.settings, table)
         self.table, self.detector = self.member_list.table, self.member_list.detector
-        self._ring, self._parts, self._tombstones = (
+        self._ring, self._buckets, self._tombstones = (
             self.member_list.ring,
             self.member_list.parts,
             self.member_list.tombstones,
         )
         self.contacts = tuple(peer for peer in contacts if peer != me)
-        self._signer = voice
+        self._signer = signer
         self._random = random
         self._clock = Clock()
         self._local_health = LocalHealth(self.settings.tick, self.settings.interval)
-        self._own = OwnHeartbeat(self.member_list, self.settings, voice, epoch)
+        self._own = OwnHeartbeat(self.member_list, self.settings, signer, epoch)
         self._indirect_probes = IndirectProbes(2 * self.settings.observers)
-        self._next_beat = self._next_refresh = self._advanced = self._local_health.read(now)
-        self._dissemination = Dissemination(self._advanced)
+        self._next_beat = self._next_refresh = self._last_advance = self._local_health.read(now)
+        self._dissemination = Dissemination(self._last_advance)
         now = self._clock.read(now)
         self._next_sync = self._next_contact = self._next_overdue = now
         self._last_heard = now
@@ -174,11 +174,11 @@ class Gossip:
         return obituary.peer in self.table or (tombstone is not None and obituary.version > tombstone.version)
 
     def greeting(self, now: float) -> list[Message]:
-        """Return the messages to send to a node that is known only by its address."""
+        """Return the messages that introduce this node to a peer of which only the address is known."""
         now = self._clock.read(now)
         if not self._own.seq:
             self._own.renew(now, self.lag)
-        return [News((self._own.current(now),), spread=True), Digest(self._parts.hashes)]
+        return [News((self._own.current(now),), spread=True), Digest(self._buckets.hashes)]
 
     def leave(self, now: float) -> list[Instruction]:
         """Return the messages that announce this node's departure. No method may be called afterwards."""
@@ -209,9 +209,9 @@ class Gossip:
         now = self._clock.read(now)
         settings = self.settings
         before = self.lag
-        self._local_health.record_tick(machine - self._advanced)
+        self._local_health.record_tick(machine - self._last_advance)
         self._clock.lag = MAX_LAG if behind else self.lag
-        self._advanced = machine
+        self._last_advance = machine
         if self.lag != before:
             # The time to live depends on the lag. Publish a longer one immediately, or other nodes would
             # expire this one too early. A shorter one can wait for its own refresh interval.
@@ -241,7 +241,7 @@ class Gossip:
         if now >= self._next_sync:
             self._next_sync = now + settings.sync * self._random.uniform(0.5, 1.0)
             for peer in self._ring.sample(self._random, 1):
-                self._send(peer, Digest(self._parts.hashes))
+                self._send(peer, Digest(self._buckets.hashes))
         if now >= self._next_contact:
             # while alone, retry with exponential backoff
             self._contact_interval = (
@@ -257,9 +257,9 @@ class Gossip:
         targets = self._ring.sample(self._random, self.settings.fanout)
         if not targets:
             return
-        gather = self.settings.interval / 2 * (1 + self.lag)
+        batch_delay = self.settings.interval / 2 * (1 + self.lag)
         for message in self._dissemination.round(
-            self.table, self._tombstones, now, at=machine, gather=gather
+            self.table, self._tombstones, now, at=machine, batch_delay=batch_delay
         ):
             self._instructions += [Send(peer, message) for peer in targets]
 
@@ -349,7 +349,7 @@ class Gossip:
         if absent:
             called = self._random.choice(absent)
             self._send(called, News((self._own.current(now),), spread=True))
-            self._send(called, Digest(self._parts.hashes))
+            self._send(called, Digest(self._buckets.hashes))
 
     # --- what comes in ---------------------------------------------------------------------------------
 
@@ -471,14 +471,14 @@ class Gossip:
 
     def _handle_probe(self, sender: PeerId, probe: Probe, now: float) -> None:
         if probe.peer == self.me:
-            if now - self._own.said >= MIN_REPLY_GAP_SECONDS:
+            if now - self._own.last_renewed >= MIN_REPLY_GAP_SECONDS:
                 self._own.renew(now, self.lag)
             answer = News((self._own.current(now),))
             self._send(probe.origin, answer)
             if sender != probe.origin:
                 self._send(sender, answer)
             elif sender not in self.table:
-                self._send(sender, Digest(self._parts.hashes))
+                self._send(sender, Digest(self._buckets.hashes))
             return
         record = self.table.get(probe.peer)
         if record is not None and record.beat.version > probe.version:
@@ -492,14 +492,14 @@ class Gossip:
                 self._send(probe.peer, probe)
 
     def _compare(self, sender: PeerId, digest: Digest) -> None:
-        known = self._parts.compare(digest, self._random)
+        known = self._buckets.compare(digest, self._random)
         if known is not None:
             self._send(sender, known)
 
     def _exchange(self, sender: PeerId, known: BucketMembers, now: float) -> None:
         if not are_valid_buckets(known.buckets):
             return
-        mine, theirs = self._parts.members(known.buckets), dict(known.members)
+        mine, theirs = self._buckets.members(known.buckets), dict(known.members)
         beats = self.member_list.heartbeats(
             [p for p, epoch in mine.items() if theirs.get(p, -1) < epoch], now
         )

@@ -1,4 +1,4 @@
-"""The pre-TLS handshake: an unauthenticated peer learns only that a port is open.
+"""The handshake that precedes TLS. It ensures that a peer without the cluster key learns nothing.
 
     acceptor   -- 24 random bytes -------------------------------------------------->
     connector  <-- sealed: those, 24 of its own, its public key and instance --------
@@ -56,7 +56,7 @@ REPLY_BYTES: Final = SEAL_OVERHEAD_BYTES + CHALLENGE_BYTES + _IDENTITY_BYTES + K
 
 @dataclass(frozen=True, slots=True)
 class PeerIdentity:
-    """One end of a connection that is being established.
+    """The identity that a peer presents in the handshake.
 
     Attributes:
         peer: its peer id.
@@ -81,7 +81,7 @@ class HandshakeError(RemoteError):
 
 
 def seal_hello(
-    ring: KeyRing, ns: str, challenge: bytes, mine: bytes, me: PeerIdentity, nonce: bytes
+    ring: KeyRing, ns: str, challenge: bytes, own_challenge: bytes, me: PeerIdentity, nonce: bytes
 ) -> bytes:
     """Build the encrypted hello message that the connecting node sends.
 
@@ -89,11 +89,11 @@ def seal_hello(
         ring: the keys.
         ns: the namespace; nodes in other namespaces cannot decrypt the hello message.
         challenge: the random bytes that the acceptor sent.
-        mine: the connecting node's own challenge to the accepting node: 24 random bytes.
+        own_challenge: the connecting node's own challenge to the accepting node: 24 random bytes.
         me: the connecting node.
         nonce: 24 random bytes.
     """
-    return ring.seal(f"knock/{ns}", challenge + mine + me.to_bytes(), nonce)
+    return ring.seal(f"knock/{ns}", challenge + own_challenge + me.to_bytes(), nonce)
 
 
 def open_hello(ring: KeyRing, ns: str, challenge: bytes, sealed: bytes) -> tuple[PeerIdentity, bytes]:

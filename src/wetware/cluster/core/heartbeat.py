@@ -118,10 +118,10 @@ class UnverifiedHeartbeat:
     """A heartbeat whose signature has not been verified yet.
 
     Attributes:
-        claimed: the unverified content. Use it only to decide whether verification is worthwhile.
+        unverified_content: the unverified content. Use it only to decide whether verification is worthwhile.
     """
 
-    claimed: Heartbeat
+    unverified_content: Heartbeat
     _opened: OpenedEnvelope
     _signature: bytes
 
@@ -135,7 +135,7 @@ class UnverifiedHeartbeat:
             verify_envelope(self._opened, self._signature, HEARTBEAT)
         except EnvelopeError as error:
             raise HeartbeatError(str(error)) from None
-        return self.claimed
+        return self.unverified_content
 
 
 def sign_heartbeat(

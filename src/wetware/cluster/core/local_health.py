@@ -71,7 +71,7 @@ class LocalHealth:
     """Measures how late a node's periodic timer fires, to detect that the node is overloaded.
 
     Args:
-        usual: the expected time between two ticks, in seconds.
+        tick_interval: the expected time between two ticks, in seconds.
         interval: seconds between two heartbeats.
 
     Attributes:
@@ -81,10 +81,10 @@ class LocalHealth:
 
     __slots__ = ("_interval", "_on_time_seconds", "_recent_delays", "_tick_interval", "_time", "lag")
 
-    def __init__(self, usual: float, interval: float) -> None:
+    def __init__(self, tick_interval: float, interval: float) -> None:
         self.lag = 0
         self._interval = interval
-        self._tick_interval = usual
+        self._tick_interval = tick_interval
         self._time = Clock(inf)
         self._on_time_seconds = 0.0
         self._recent_delays: deque[tuple[float, float]] = deque(
@@ -100,7 +100,7 @@ class LocalHealth:
 
     def record_tick(self, gap: float) -> None:
         """Record a tick that came `gap` seconds after the previous one."""
-        # Count at most `usual` seconds, or a node that is minutes late every time would forget every delay.
+        # Count at most one tick interval, or a node that is always minutes late would forget every delay.
         self._on_time_seconds += min(gap, self._tick_interval)
         late = (gap - self._tick_interval) / self._interval
         if late >= MIN_DELAY_INTERVALS:

@@ -1,4 +1,4 @@
-"""Challenge-response login: an account proves to a node that it is at the other end of their channel.
+"""Challenge-response login: a client proves that it holds an account's key, bound to one TLS connection.
 
     node     Login(channel, nonce)          -- challenge -->
     account                                     AccountSigner(key, channel).sign(challenge)
@@ -56,7 +56,7 @@ class LoginError(RemoteError):
 
 @dataclass(frozen=True, slots=True)
 class Channel:
-    """A secured connection, as one end sees it.
+    """Identifies a TLS connection by the peer ids and public keys of its two ends.
 
     Attributes:
         local: the peer at this end.
@@ -147,7 +147,7 @@ class Login:
 
 
 class AccountSigner:
-    """Signs one login challenge for an account, on one channel.
+    """Signs a single login challenge with an account's key, if the challenge belongs to this connection.
 
     Attributes:
         channel: the channel that the account logs in on, as the account sees it.

@@ -7,7 +7,8 @@ Invariants:
 
 1. A member is in the table, the ring and `parts`. A removed node is in none of them, and is not watched. Only
    this module adds or removes members (`tests/cluster/test_member_list.py`).
-2. This node watches its predecessors on the ring, and any doubted node until it is heard again.
+2. This node watches its predecessors on the ring, and any node that another node has declared dead, until its
+   next heartbeat arrives.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ __all__ = ["MemberList"]
 
 
 class MemberList:
-    """The members as one node sees them.
+    """The members of the cluster that this node knows about.
 
     Attributes:
         me: this node.
@@ -44,7 +45,7 @@ class MemberList:
         detector: the failure detector, with the nodes that this one watches.
     """
 
-    __slots__ = ("_doubted", "_settings", "detector", "me", "parts", "ring", "table", "tombstones")
+    __slots__ = ("_reported_dead", "_settings", "detector", "me", "parts", "ring", "table", "tombstones")
 
     def __init__(self, me: PeerId, settings: Settings, table: Table | None = None) -> None:
         self.me = me
@@ -53,7 +54,7 @@ class MemberList:
         self.parts = MemberBuckets()
         self.tombstones = Tombstones(self.table.max_records)
         self.detector = Detector(settings.suspect_after, settings.dead_after)
-        self._doubted: set[PeerId] = set()
+        self._reported_dead: set[PeerId] = set()
         self._settings = settings
 
     # --- coming and going ---
@@ -79,14 +80,14 @@ class MemberList:
         self.table.remove(peer)
         self.ring.discard(peer)
         self.parts.discard(peer)
-        self._doubted.discard(peer)
+        self._reported_dead.discard(peer)
         self.detector.unwatch(peer)
         self.tombstones.add_tombstone(peer, version, now, obituary)
         self._watch(now)
 
     # --- watching ---
     def _watch(self, now: float) -> None:
-        wanted = [*self.ring.predecessors(self._settings.observers), *self._doubted]
+        wanted = [*self.ring.predecessors(self._settings.observers), *self._reported_dead]
         for peer in self.detector.watched.difference(wanted):
             self.detector.unwatch(peer)
         for peer in wanted:
@@ -96,8 +97,8 @@ class MemberList:
         """Record a member's heartbeat. Return True if it clears a suspicion."""
         if not self.detector.record_heartbeat(beat.peer, at, now, beat.lag):
             return False
-        if beat.peer in self._doubted:
-            self._doubted.discard(beat.peer)
+        if beat.peer in self._reported_dead:
+            self._reported_dead.discard(beat.peer)
             self._watch(now)
         return True
 
@@ -106,7 +107,7 @@ class MemberList:
 
         Return False if the member is already suspected.
         """
-        self._doubted.add(peer)
+        self._reported_dead.add(peer)
         self.detector.watch(peer, now, self._lag(peer))
         return self.detector.suspect(peer, now)
 

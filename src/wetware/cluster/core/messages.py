@@ -1,4 +1,4 @@
-"""The messages between nodes, and the instructions of the membership core to its own node.
+"""The gossip messages between nodes, and the instructions that the membership state machine returns.
 
 Heartbeats and obituaries in these messages have been verified; `net/gossip_codec.py` reads and writes them.
 """
@@ -38,7 +38,7 @@ MAX_HEARTBEATS_PER_MESSAGE: Final = 48
 
 @dataclass(frozen=True, slots=True)
 class Obituary:
-    """An observer's signed statement that a node has been silent since a certain heartbeat.
+    """A signed death notice: a monitoring node reports that a peer has stopped sending heartbeats.
 
     Attributes:
         peer: the silent node.
@@ -56,7 +56,7 @@ class Obituary:
 
     @property
     def version(self) -> tuple[int, int]:
-        """The version of the last heartbeat known."""
+        """The version of the last heartbeat that was received from the silent node."""
         return self.epoch, self.seq
 
 

@@ -31,12 +31,12 @@ class OwnHeartbeat:
     Attributes:
         epoch: the boot epoch.
         seq: the number of heartbeats made in this epoch.
-        said: the time of the last heartbeat.
+        last_renewed: the time of the last heartbeat.
         superseded: the number of times that this node has seen a heartbeat with its own key and a newer
             epoch.
     """
 
-    __slots__ = ("_members", "_settings", "_signer", "epoch", "said", "seq", "superseded")
+    __slots__ = ("_members", "_settings", "_signer", "epoch", "last_renewed", "seq", "superseded")
 
     def __init__(self, members: MemberList, settings: Settings, voice: GossipSigner, epoch: int) -> None:
         self._members = members
@@ -44,13 +44,13 @@ class OwnHeartbeat:
         self._signer = voice
         self.epoch = epoch
         self.seq = 0
-        self.said = float("-inf")
+        self.last_renewed = float("-inf")
         self.superseded = 0
 
     def renew(self, now: float, lag: int) -> None:
         """Create a new heartbeat. `lag` reports how overloaded this node is."""
         self.seq += 1
-        self.said = now
+        self.last_renewed = now
         beat = self._signer.beat(self.epoch, self.seq, round(self.ttl(lag) * 1000), lag)
         # cannot fail on a full table: this node's own record was inserted first
         self._members.table.upsert(beat, now)

@@ -129,7 +129,7 @@ class Grant:
         return self.everything or name in self.names or (name in _TENANT_GRANTS and self.tenant)
 
     def covers(self, other: Grant) -> bool:
-        """Return True if this grant includes every capability of `other` and adds no call restrictions."""
+        """Return whether this grant allows at least the capabilities and calls that `other` allows."""
         if any(other.leashes.get(name) != rules for name, rules in self.leashes.items()):
             return False
         return self.everything or (not other.everything and all(name in self for name in other.names))

@@ -1,4 +1,4 @@
-"""The ring: the nodes in the order of their peer ids, the last followed by the first.
+"""Arranges the cluster's nodes in a ring, ordered by peer id, which determines who monitors whom.
 
 Invariants:
 

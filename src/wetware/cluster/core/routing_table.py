@@ -118,7 +118,7 @@ def keys_of(record: Record, kind: IndexKind) -> tuple[str | bytes, ...]:
 
 
 class Snapshot:
-    """The table at one moment. It never changes.
+    """An immutable snapshot of the routing table.
 
     Attributes:
         records: the nodes.
@@ -271,5 +271,5 @@ class Table:
 
 
 def _metadata(beat: Heartbeat) -> tuple[object, ...]:
-    """Return the indexed fields of a heartbeat."""
+    """Return the fields of a heartbeat by which the routing table can be queried."""
     return beat.server, beat.host, beat.meta

@@ -1,4 +1,6 @@
-"""Tombstones of removed nodes, which stop old rumours from reviving them and allow reconnection attempts.
+"""Tombstones: records of the nodes that were removed from the membership.
+
+A tombstone prevents outdated gossip from adding its node again, and lets this node try to reconnect to it.
 
 Invariants:
 

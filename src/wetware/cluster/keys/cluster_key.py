@@ -48,7 +48,7 @@ class SealError(RemoteError):
 
 
 class ClusterKey:
-    """One shared secret.
+    """A secret key that the nodes of a cluster share.
 
     Attributes:
         id: four bytes that identify the key without revealing the secret.

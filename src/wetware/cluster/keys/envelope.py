@@ -78,7 +78,7 @@ class OpenedEnvelope:
     payload: bytes
 
 
-def seal(key: NodeKey, use: EnvelopePurpose, payload: bytes) -> bytes:
+def seal(key: NodeKey, purpose: EnvelopePurpose, payload: bytes) -> bytes:
     """Sign a payload.
 
     Raises:
@@ -91,13 +91,13 @@ def seal(key: NodeKey, use: EnvelopePurpose, payload: bytes) -> bytes:
             used=len(payload),
             allowed=MAX_PAYLOAD,
         )
-    signature = key.sign_raw(_bytes_to_sign(use, payload))
+    signature = key.sign_raw(_bytes_to_sign(purpose, payload))
     return b"".join(
         [
             tag + varint(len(value)) + value
             for tag, value in (
                 (_KEY, key.peer.encoded_key),
-                (_TYPE, use.payload_type),
+                (_TYPE, purpose.payload_type),
                 (_PAYLOAD, payload),
                 (_SIGNATURE, signature),
             )
@@ -105,7 +105,7 @@ def seal(key: NodeKey, use: EnvelopePurpose, payload: bytes) -> bytes:
     )
 
 
-def parse_envelope(data: bytes, use: EnvelopePurpose) -> tuple[OpenedEnvelope, bytes]:
+def parse_envelope(data: bytes, purpose: EnvelopePurpose) -> tuple[OpenedEnvelope, bytes]:
     """Parse an envelope without verifying it, and return its content and signature.
 
     Use the result only to decide whether verification is worthwhile.
@@ -129,7 +129,7 @@ def parse_envelope(data: bytes, use: EnvelopePurpose) -> tuple[OpenedEnvelope, b
     if at != len(data):
         raise EnvelopeError("unexpected data after the envelope")
     encoded, payload_type, payload, signature = values
-    if payload_type != use.payload_type:
+    if payload_type != purpose.payload_type:
         raise EnvelopeError("the envelope has an unexpected payload type")
     try:
         peer = PeerId.from_encoded_key(encoded)
@@ -138,31 +138,31 @@ def parse_envelope(data: bytes, use: EnvelopePurpose) -> tuple[OpenedEnvelope, b
     return OpenedEnvelope(peer, payload), signature
 
 
-def verify_envelope(opened: OpenedEnvelope, signature: bytes, use: EnvelopePurpose) -> None:
+def verify_envelope(opened: OpenedEnvelope, signature: bytes, purpose: EnvelopePurpose) -> None:
     """Check the signature of a parsed envelope.
 
     Raises:
         EnvelopeError: the signature is wrong.
     """
     try:
-        opened.peer.verify_raw(signature, _bytes_to_sign(use, opened.payload))
+        opened.peer.verify_raw(signature, _bytes_to_sign(purpose, opened.payload))
     except SignatureError as error:
         raise EnvelopeError(str(error)) from None
 
 
-def open_envelope(data: bytes, use: EnvelopePurpose) -> OpenedEnvelope:
+def open_envelope(data: bytes, purpose: EnvelopePurpose) -> OpenedEnvelope:
     """Parse an envelope for the expected purpose, and verify its signature.
 
     Raises:
         EnvelopeError: the bytes are not an envelope for this purpose, or the signature is invalid.
     """
-    opened, signature = parse_envelope(data, use)
-    verify_envelope(opened, signature, use)
+    opened, signature = parse_envelope(data, purpose)
+    verify_envelope(opened, signature, purpose)
     return opened
 
 
-def _bytes_to_sign(use: EnvelopePurpose, payload: bytes) -> bytes:
-    return length_prefixed(use.domain.encode(), use.payload_type, payload)
+def _bytes_to_sign(purpose: EnvelopePurpose, payload: bytes) -> bytes:
+    return length_prefixed(purpose.domain.encode(), purpose.payload_type, payload)
 
 
 def _parse_length(data: bytes, at: int) -> tuple[int, int]:

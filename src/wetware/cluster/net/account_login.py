@@ -20,7 +20,7 @@ __all__ = ["Account", "log_in"]
 
 
 class Account(Signer_Server):
-    """Signs the challenge of one login."""
+    """The capability that a node calls during login to have its challenge signed."""
 
     __slots__ = ("_signer",)
 

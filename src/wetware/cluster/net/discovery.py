@@ -90,7 +90,7 @@ class Discovery:
         """A human-readable status for each static address, for use in messages."""
 
     async def start(self) -> None:
-        """Begin to look for nodes."""
+        """Start searching for nodes."""
         for _, udp in self._groups:
             await udp.start()
         self._task = asyncio.get_running_loop().create_task(self._run(), name="discovery")

@@ -43,13 +43,13 @@ class Endpoint:
 
     Attributes:
         address: the address that is listened on.
-        every_kind: whether the node listens on all IPv4 and IPv6 addresses.
+        dual_stack: whether the node listens on all IPv4 and IPv6 addresses.
     """
 
     def __init__(self, wanted: Address | None, advertise: Address | None = None) -> None:
         wanted = wanted or Address(ANY_HOST, 0)
-        self.every_kind = wanted.host == ANY_HOST
-        self.address = Address("0.0.0.0", wanted.port) if self.every_kind else wanted  # noqa: S104 - with a key
+        self.dual_stack = wanted.host == ANY_HOST
+        self.address = Address("0.0.0.0", wanted.port) if self.dual_stack else wanted  # noqa: S104 - with a key
         self._advertise = advertise
 
     async def bind(self) -> tuple[list[socket.socket], list[socket.socket]]:
@@ -65,8 +65,8 @@ class Endpoint:
             await self._resolve_own_name("--listen", self.address)
         stream, datagram = await bind_pair(self.address)
         self.address = Address(*stream.getsockname()[:2])
-        beside = await bind_ipv6_pair(self.address.port) if self.every_kind else None
-        self.every_kind = beside is not None
+        beside = await bind_ipv6_pair(self.address.port) if self.dual_stack else None
+        self.dual_stack = beside is not None
         if beside is None:
             return [stream], [datagram]
         return [stream, beside[0]], [datagram, beside[1]]
@@ -95,7 +95,7 @@ class Endpoint:
         if self.address.is_wildcard:
             way = [address.host for address in towards]
             hosts = reachable_hosts(self.address.host, way)
-            if self.every_kind:
+            if self.dual_stack:
                 more = [host for host in reachable_hosts("::", way) if not is_loopback(host)]
                 hosts = [host for host in hosts if not more or not is_loopback(host)] + more[
                     :_MAX_IPV6_ADDRESSES

@@ -74,15 +74,15 @@ class VerifiedHeartbeatCache:
     takes about a kilobyte.
     """
 
-    __slots__ = ("_beats", "most")
+    __slots__ = ("_beats", "max_entries")
 
-    def __init__(self, most: int = _MAX_CACHED_HEARTBEATS) -> None:
-        self.most = most
+    def __init__(self, max_entries: int = _MAX_CACHED_HEARTBEATS) -> None:
+        self.max_entries = max_entries
         self._beats: dict[bytes, Heartbeat] = {}
 
     def resize_for(self, nodes: int) -> None:
         """Resize the cache so that it holds a few heartbeats per node in a cluster of `nodes` nodes."""
-        self.most = min(_MAX_CACHED_HEARTBEATS, _MIN_CACHED_HEARTBEATS + 8 * nodes)
+        self.max_entries = min(_MAX_CACHED_HEARTBEATS, _MIN_CACHED_HEARTBEATS + 8 * nodes)
 
     def get(self, signed: bytes) -> Heartbeat | None:
         """Return the cached heartbeat with these signed bytes, or None if it was not verified recently."""
@@ -91,7 +91,7 @@ class VerifiedHeartbeatCache:
     def put(self, beat: Heartbeat) -> None:
         """Cache a heartbeat whose signature has been verified."""
         self._beats[beat.signed] = beat
-        while len(self._beats) > self.most:
+        while len(self._beats) > self.max_entries:
             del self._beats[next(iter(self._beats))]
 
 
@@ -236,7 +236,7 @@ def _parse_news(
         try:
             if known is None:
                 unverified = read_heartbeat(signed)
-                if not core.is_news(unverified.claimed, spread=news.spread):
+                if not core.is_news(unverified.unverified_content, spread=news.spread):
                     continue
                 known = unverified.verify()
                 if checked is not None:

@@ -1,4 +1,4 @@
-"""Happy Eyeballs: staggered, concurrent attempts, of which the first success wins.
+"""Happy Eyeballs: starts connection attempts at short intervals, and uses the first one that succeeds.
 
 Source: RFC 8305 (Happy Eyeballs), section 5.
 """

@@ -121,9 +121,9 @@ class Listener:
 
     def hello_received(self, connection: _UnauthenticatedPeer, transport: asyncio.Transport) -> None:
         """Verify a peer's complete hello message, send the reply, and start the TLS handshake."""
-        said = bytes(connection.said)
+        hello = bytes(connection.hello)
         try:
-            peer, challenge = open_hello(self.ring, self.ns, connection.challenge, said)
+            peer, challenge = open_hello(self.ring, self.ns, connection.challenge, hello)
         except HandshakeError:
             connection.refuse()
             return
@@ -132,7 +132,7 @@ class Listener:
             return
         nonce = secrets.token_bytes(NONCE_BYTES)
         transport.write(
-            seal_reply(self.ring.ring_for_sealed(said), self.ns, challenge, self.me, peer.peer, nonce)
+            seal_reply(self.ring.ring_for_sealed(hello), self.ns, challenge, self.me, peer.peer, nonce)
         )
         task = asyncio.get_running_loop().create_task(self._secure_and_admit(transport, peer, challenge))
         self._tasks.add(task)
@@ -178,7 +178,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
         self._transport: asyncio.Transport | None = None
         self._timer: asyncio.TimerHandle | None = None
         self.challenge = secrets.token_bytes(CHALLENGE_BYTES)
-        self.said = bytearray(HELLO_BYTES)
+        self.hello = bytearray(HELLO_BYTES)
         self._filled = 0
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -197,7 +197,7 @@ class _UnauthenticatedPeer(asyncio.BufferedProtocol):
 
         A larger buffer would consume bytes that belong to TLS.
         """
-        return memoryview(self.said)[self._filled :]
+        return memoryview(self.hello)[self._filled :]
 
     def buffer_updated(self, nbytes: int) -> None:
         """Called by asyncio when part of the hello has been received."""

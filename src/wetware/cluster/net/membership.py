@@ -88,7 +88,7 @@ class Membership:
     """Runs the gossip membership protocol for one node, over UDP.
 
     Args:
-        voice: signs the node's heartbeats and death notices (obituaries).
+        signer: signs the node's heartbeats and death notices (obituaries).
         me: the node.
         ring: the keys of the cluster.
         ns: the namespace.
@@ -106,7 +106,7 @@ class Membership:
     def __init__(
         self,
         me: PeerId,
-        voice: KeyGossipSigner,
+        signer: KeyGossipSigner,
         ring: KeyRing,
         ns: str,
         sock: socket.socket,
@@ -115,7 +115,7 @@ class Membership:
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._clock = clock
-        self.core = Gossip(me, voice, time.time_ns(), random.SystemRandom(), clock(), settings)
+        self.core = Gossip(me, signer, time.time_ns(), random.SystemRandom(), clock(), settings)
         self._datagrams = Datagrams(me, ring, ns, secrets.token_bytes(SESSION_BYTES))
         self._udp = UdpSocket(sock, self.receive)
         self._sockets = {sock.family: self._udp} | {s.family: UdpSocket(s, self.receive) for s in more}
@@ -127,8 +127,8 @@ class Membership:
         self._pending_introductions: dict[
             PeerId, tuple[float, int]
         ] = {}  # (next introduction, how many are left)
-        self._unauthenticated = TokenBucket(1000, 500)  # for datagrams from addresses of no known peer
-        self._replies = TokenBucket(500, 250)
+        self._unknown_source_limiter = TokenBucket(1000, 500)  # for datagrams from addresses of no known peer
+        self._reply_limiter = TokenBucket(500, 250)
         self._introductions = TokenBucket(5, 3)
         self._addresses: dict[Any, tuple[PeerId, TokenBucket]] = {}  # the peer at an address, and its budget
         self._nonces = b""
@@ -139,7 +139,7 @@ class Membership:
 
     # --- life ---
     async def start(self) -> None:
-        """Begin to receive datagrams, and to send heartbeats."""
+        """Start receiving datagrams and sending heartbeats."""
         for udp in self._sockets.values():
             await udp.start()
         self._note_activity()
@@ -176,7 +176,7 @@ class Membership:
             udp.resume_reading()
 
     def _note_activity(self) -> None:
-        """Note protocol activity, so that datagrams are read on arrival for a while, not periodically."""
+        """Record protocol activity. For a while, datagrams are then read on arrival instead of polled."""
         before = self.is_low_latency
         self._low_latency_until = self._clock() + _LOW_LATENCY_SECONDS
         if not before and self._timer is not None:
@@ -275,7 +275,7 @@ class Membership:
         """Handle a datagram. Return False if it was dropped unread."""
         now = self._clock()
         known = self._addresses.get(source)
-        if not (self._unauthenticated if known is None else known[1]).try_acquire(now):
+        if not (self._unknown_source_limiter if known is None else known[1]).try_acquire(now):
             self.ignored += 1
             return False
         heard = self._datagrams.receive(datagram)
@@ -283,7 +283,7 @@ class Membership:
             return True
         if heard.reply:
             self._note_activity()
-            if self._replies.try_acquire(now):
+            if self._reply_limiter.try_acquire(now):
                 # Reply to the session in the datagram: its sender accepts no other greeting as a response.
                 self._send_datagram(self._datagrams.reply(heard, self._nonce()), source)
         else:
@@ -296,7 +296,7 @@ class Membership:
         self._remember(sender, source)
         for _, held in self._held_messages.pop(sender, ()):
             self._seal_and_send(sender, held, source)
-        if heard.met:
+        if heard.is_greeting_reply:
             self._note_activity()
             self._greeted_at.pop(sender, None)
             # Every node answers a multicast greeting. Introduce this node to only a few, which tell the rest.

@@ -4,7 +4,8 @@ Invariants:
 
 1. Networks that appear later (during boot, or through a VPN or cable) are joined too: `join` is idempotent
    and is called periodically.
-2. A group is received on every network of this machine, and greeted on every one.
+2. A group is joined on every network interface of this machine, and discovery datagrams are sent on all of
+   them.
 """
 
 from __future__ import annotations

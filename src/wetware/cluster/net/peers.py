@@ -59,7 +59,7 @@ log: Final = logging.getLogger("wetware.cluster")
 
 
 class Peers:
-    """The connections of one node to the others.
+    """Manages a node's connections to the other nodes.
 
     Args:
         vat: the RPC endpoint that creates the connections, and offers this node's login capability (its

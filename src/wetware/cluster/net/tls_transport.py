@@ -148,7 +148,7 @@ class TlsTransport:
             self._protocol.pause_writing()
 
     def resume_writing(self) -> None:
-        """Called by the plain transport when its buffer has room again."""
+        """Called by the plain transport when its write buffer has drained."""
         if self._protocol is not None:
             self._protocol.resume_writing()
 

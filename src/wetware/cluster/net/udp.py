@@ -60,7 +60,7 @@ class UdpSocket:
                 sock.setsockopt(socket.SOL_SOCKET, option, _SOCKET_BUFFER_BYTES)
 
     async def start(self) -> None:
-        """Begin to receive datagrams."""
+        """Start receiving datagrams."""
         try:
             self.resume_reading()
         except NotImplementedError:  # a loop without readers, such as Windows' own

@@ -1,4 +1,4 @@
-"""The routing table as a capability: `cluster.capnp:View`.
+"""Serves the routing table (the list of cluster nodes) over RPC, as `cluster.capnp:View`.
 
 Invariants:
 

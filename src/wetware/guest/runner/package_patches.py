@@ -38,7 +38,7 @@ def _run_synchronously(module: ModuleType) -> None:
 
 
 def _run_on_join(name: str) -> Callable[[ModuleType], None]:
-    """Return a patch for a progress display's thread, so that it runs only once, when it is joined.
+    """Return a patch that makes a progress bar's thread run synchronously, once, when it is joined.
 
     A real thread would prevent saving the session while the display is open.
     """

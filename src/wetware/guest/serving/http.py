@@ -52,7 +52,7 @@ def header_lines(headers: Any) -> bytes:
 
 
 class HttpExchange:
-    """One HTTP request. The application is given its `receive` and `send` methods.
+    """The state of an HTTP request. The application is given its `receive` and `send` methods.
 
     Args:
         stream: The request stream to the host.
@@ -65,13 +65,13 @@ class HttpExchange:
         *(
             "_body_requested",
             "_body",
-            "_gone",
+            "_client_disconnected",
             "_head",
             "_half_closed",
             "_more",
             "_changed",
             "_number",
-            "_read",
+            "_body_delivered",
             "_status",
         ),
         *("_stream", "_window", "begun", "ended"),
@@ -83,8 +83,8 @@ class HttpExchange:
         self._body = body
         self._more = more
         self._body_requested = False  # the host knows that the application is waiting for the body
-        self._read = False  # the application has received the whole body
-        self._gone = False
+        self._body_delivered = False  # the application has received the whole body
+        self._client_disconnected = False
         self._half_closed = False  # the client has half-closed the connection
         self._changed: asyncio.Future[None] | None = None
         self._status = 0
@@ -100,7 +100,7 @@ class HttpExchange:
         self._wake_receiver()
 
     def on_disconnect(self, *_record: Any) -> None:
-        self._gone = True
+        self._client_disconnected = True
         self._wake_receiver()
         if self._window is not None:
             self._window.release(1 << 62)
@@ -120,14 +120,14 @@ class HttpExchange:
     # --- for the application
     async def receive(self) -> dict[str, Any]:
         while True:
-            if self._gone or self.ended:
+            if self._client_disconnected or self.ended:
                 return _DISCONNECT
-            if not self._read and (self._body or not self._more):
+            if not self._body_delivered and (self._body or not self._more):
                 body, self._body = self._body, b""
                 if self._more:
                     self._stream.send_record(WINDOW_UPDATE, self._number, LENGTH.pack(len(body)))
                 else:
-                    self._read = True
+                    self._body_delivered = True
                 return {"type": "http.request", "body": body, "more_body": self._more}
             if self._half_closed:
                 return _DISCONNECT
@@ -187,12 +187,12 @@ class HttpExchange:
             except asyncio.CancelledError:
                 self.fail()  # a later chunk would follow a gap in the body
                 raise
-            if self._gone:
+            if self._client_disconnected:
                 break
             stream.send_record(BODY_CHUNK, number, bytes(chunk))
             view = view[MAX_CHUNK_BYTES:]
         if not more:
-            if not self._gone:
+            if not self._client_disconnected:
                 stream.send_record(LAST_BODY_CHUNK, number, bytes(view))
             self._end()
 
@@ -204,6 +204,6 @@ class HttpExchange:
     def fail(self) -> None:
         """Report a failure to the host if the application returned without completing its response."""
         if not self.ended:
-            if not self._gone:
+            if not self._client_disconnected:
                 self._stream.send_record(FAILED, self._number)
             self._end()

@@ -36,7 +36,7 @@ _INTERNAL_ERROR_CODE: Final = 1011
 
 
 class SocketExchange:
-    """One WebSocket. The application is given its `receive` and `send` methods.
+    """The state of a WebSocket. The application is given its `receive` and `send` methods.
 
     Args:
         stream: The request stream to the host.

@@ -42,7 +42,7 @@ _BLOCK_BYTES: Final = 1 << 20
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """What a backup contains.
+    """A summary of a backup's contents.
 
     Attributes:
         revision: the store's version at the time of the backup.

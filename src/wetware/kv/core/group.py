@@ -1,4 +1,4 @@
-"""Membership decisions: which node creates the store, which nodes vote, and which of two stores yields.
+"""Membership decisions: which node creates the store, which nodes vote, and which of two stores stays.
 
 Each node with a data directory describes its replica in its heartbeat (`ReplicaState`). All decisions follow
 from these descriptions and from the members of the Raft group.

@@ -59,13 +59,13 @@ class EtcdEngine:
     def __init__(self, address: EtcdAddress, ns: str) -> None:
         self.keys = EtcdKeyspace(address, ns)
         self._watches = Watches(self.keys)
-        self._held: dict[int, asyncio.Task[None]] = {}
+        self._renewal_tasks: dict[int, asyncio.Task[None]] = {}
         self.compactor = Compactor(self.keys, address.retention)
         self._compaction_task = asyncio.create_task(self.compactor.run(), name="compaction of etcd")
 
     async def close(self) -> None:
         """Close the connection. Leases granted through this node expire after their TTL."""
-        for task in (self._compaction_task, *self._held.values()):
+        for task in (self._compaction_task, *self._renewal_tasks.values()):
             task.cancel()
         self._watches.close()
         await self.keys.connection.close()
@@ -174,7 +174,9 @@ class EtcdEngine:
             with contextlib.suppress(LeaseExistsError):  # from a retried request, or of another namespace
                 await self.keys.connection.call(partial(_lease_call, "LeaseGrant", request))
                 break
-        self._held[number] = asyncio.create_task(self._renew(number, lease.seconds), name=f"lease {number}")
+        self._renewal_tasks[number] = asyncio.create_task(
+            self._renew(number, lease.seconds), name=f"lease {number}"
+        )
         return number
 
     async def _renew(self, number: int, seconds: float) -> None:
@@ -189,7 +191,7 @@ class EtcdEngine:
                 remaining = None
             if remaining is not None and remaining <= 0:
                 log.warning("lease %d expired in etcd before this node could renew it", number)
-                self._held.pop(number, None)
+                self._renewal_tasks.pop(number, None)
                 return
             pause = RENEW_RETRY_SECONDS if remaining is None else seconds / 3
 
@@ -197,7 +199,7 @@ class EtcdEngine:
         """See `Engine.end`."""
         numbers = list(leases)
         for number in numbers:  # all of them first: they must expire even if a revocation fails
-            if (task := self._held.pop(number, None)) is not None:
+            if (task := self._renewal_tasks.pop(number, None)) is not None:
                 task.cancel()
         for number in numbers:
             request = self.keys.rpc.LeaseRevokeRequest(ID=number)

@@ -60,7 +60,7 @@ def check_setup(address: EtcdAddress) -> None:
 
 
 class Member:
-    """One member of an etcd cluster. Each member has its own channel, so TLS verifies its host name.
+    """The connection to an etcd member. Each member has its own channel, so TLS verifies its host name.
 
     Attributes:
         metadata: the gRPC metadata that each request must carry.

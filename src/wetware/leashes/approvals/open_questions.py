@@ -34,15 +34,15 @@ RETENTION_SECONDS: Final = 3600.0
 class _PendingApproval:
     """A pending request, and the caller that waits for its answer."""
 
-    __slots__ = ("answer", "asker", "given_up", "question", "same", "waiter")
+    __slots__ = ("abandoned_at", "answer", "dedup_key", "question", "requester", "waiter")
 
-    def __init__(self, question: Question, asker: object, same: str) -> None:
+    def __init__(self, question: Question, requester: object, dedup_key: str) -> None:
         self.question = question
-        self.asker = asker
-        self.same = same
+        self.requester = requester
+        self.dedup_key = dedup_key
         self.answer: tuple[object] | None = None
         self.waiter: asyncio.Future[object] | None = None
-        self.given_up = 0.0
+        self.abandoned_at = 0.0
 
 
 class PendingApprovals:
@@ -71,8 +71,8 @@ class PendingApprovals:
         named: Mapping[str, object] | None = None,
         *,
         by: str,
-        asker: object = None,
-        same: str = "",
+        requester: object = None,
+        dedup_key: str = "",
     ) -> object:
         """Open a request, wait for its answer, and return it.
 
@@ -82,28 +82,29 @@ class PendingApprovals:
             arguments: The positional arguments.
             named: The keyword arguments.
             by: A human-readable name of the requester.
-            asker: The requester's identity, for the limits; by default `by`.
-            same: A key that distinguishes this request from the requester's others if the arguments were
+            requester: The requester's identity, for the limits; by default `by`.
+            dedup_key: A key that distinguishes this request from the requester's others if the arguments were
                 truncated.
 
         Raises:
             LimitError: Too many requests are open.
         """
-        asker = by if asker is None else asker
-        same = same or repr((what, arguments, named))
+        requester = by if requester is None else requester
+        dedup_key = dedup_key or repr((what, arguments, named))
         self._remove_expired()
         found = next(
             (
                 each
                 for each in self._open.values()
-                if each.waiter is None and (each.asker, each.question.to, each.same) == (asker, to, same)
+                if each.waiter is None
+                and (each.requester, each.question.to, each.dedup_key) == (requester, to, dedup_key)
             ),
             None,
         )
         if found is None:
-            self._ensure_capacity(asker, to)
+            self._ensure_capacity(requester, to)
             question = Question(secrets.token_hex(4), to, by, what, arguments, dict(named or {}), time.time())
-            found = self._open[question.id] = _PendingApproval(question, asker, same)
+            found = self._open[question.id] = _PendingApproval(question, requester, dedup_key)
             self._notify_watchers()
             if self._opened is not None:
                 self._opened(question)
@@ -112,7 +113,7 @@ class PendingApprovals:
             try:
                 await found.waiter
             except asyncio.CancelledError:
-                found.waiter, found.given_up = None, self._clock()
+                found.waiter, found.abandoned_at = None, self._clock()
                 raise
         del self._open[found.question.id]
         assert found.answer is not None
@@ -122,29 +123,29 @@ class PendingApprovals:
         """Remove abandoned requests whose retention time has passed."""
         cutoff = self._clock() - RETENTION_SECONDS
         for name, each in list(self._open.items()):
-            if each.waiter is None and each.given_up < cutoff:
+            if each.waiter is None and each.abandoned_at < cutoff:
                 del self._open[name]
 
-    def _ensure_capacity(self, asker: object, to: str) -> None:
+    def _ensure_capacity(self, requester: object, to: str) -> None:
         for limit, pending in (
-            (MAX_PER_REQUESTER, [each for each in self._open.values() if each.asker == asker]),
+            (MAX_PER_REQUESTER, [each for each in self._open.values() if each.requester == requester]),
             (MAX_PER_ACCOUNT, [each for each in self._open.values() if each.question.to == to]),
         ):
             if len(pending) < limit:
                 continue
-            given_up = next((each for each in pending if each.waiter is None), None)
-            if given_up is None:
+            abandoned_at = next((each for each in pending if each.waiter is None), None)
+            if abandoned_at is None:
                 raise LimitError(
                     f"{limit} approval requests are already waiting for an answer",
                     limit="questions",
                     used=limit,
                     allowed=limit,
                 )
-            self._open.pop(given_up.question.id, None)
+            self._open.pop(abandoned_at.question.id, None)
 
-    def drop(self, asker: object) -> None:
+    def drop(self, requester: object) -> None:
         """Remove all requests of a requester that can no longer use an answer."""
-        self._open = {name: each for name, each in self._open.items() if each.asker != asker}
+        self._open = {name: each for name, each in self._open.items() if each.requester != requester}
         self._notify_watchers()
 
     # --- answering ---

@@ -1,4 +1,4 @@
-"""Approval requests (`Question`), and the interface for places that hold them (`ApprovalSource`).
+"""Approval requests (`Question`), and the interface for listing and answering them (`ApprovalSource`).
 
 `open_questions.py` holds this program's requests in memory. `ww approve` and `ww ui` list and answer the
 requests of every `ApprovalSource` in the same way.

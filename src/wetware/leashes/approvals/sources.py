@@ -30,12 +30,12 @@ class AddresseeFilter:
 
     Args:
         source: All requests.
-        asked: Returns whether a `Question.to` refers to the account.
+        is_addressee: Returns whether a `Question.to` refers to the account.
     """
 
-    def __init__(self, source: ApprovalSource, asked: Callable[[str], bool]) -> None:
+    def __init__(self, source: ApprovalSource, is_addressee: Callable[[str], bool]) -> None:
         self._source = source
-        self._is_addressee = asked
+        self._is_addressee = is_addressee
         self.silent: Sequence[str] = ()
 
     async def list(self) -> Sequence[Question]:

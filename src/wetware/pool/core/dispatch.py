@@ -50,7 +50,7 @@ NO_NODE_SECONDS: Final = 15.0
 
 @dataclass(eq=False, slots=True)
 class Run:
-    """One execution of a snippet or program that was submitted to a pool.
+    """A snippet or program that was submitted to a pool, and its scheduling state.
 
     Attributes:
         tries: the number of attempts left.
@@ -61,8 +61,8 @@ class Run:
     peer: str | None = None
     number: int = field(default=0, repr=False)
     server: int = field(default=0, repr=False)
-    turns: int = field(default=0, repr=False)
-    turned: float = field(default=0.0, repr=False)
+    rejections: int = field(default=0, repr=False)
+    last_rejected_at: float = field(default=0.0, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,11 +189,11 @@ class Dispatch:
         return self._start_queued_runs(now)
 
     def _count_rejection(self, run: Run, now: float) -> list[Instruction]:
-        if not run.turns or now - run.turned >= 1.0:
-            run.turns, run.turned = run.turns + 1, now
+        if not run.rejections or now - run.last_rejected_at >= 1.0:
+            run.rejections, run.last_rejected_at = run.rejections + 1, now
         return (
             self._enqueue(run, now)
-            if run.turns <= MAX_REJECTIONS
+            if run.rejections <= MAX_REJECTIONS
             else [FailRun(run, "turned away"), *self._start_queued_runs(now)]
         )
 

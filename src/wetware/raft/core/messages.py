@@ -95,7 +95,7 @@ class EntryType(enum.IntEnum):
 
 
 class Entry(NamedTuple):
-    """One entry of the log.
+    """An entry of the Raft log.
 
     `term` and `index` are zero in a proposal until a leader assigns them. An entry without data is either a
     new leader's first entry, or (as a `CONF_CHANGE_V2`) the request to leave a joint membership.
@@ -169,7 +169,7 @@ class ReadState(NamedTuple):
 
 
 class Snapshot(NamedTuple):
-    """The state machine's state and the group's membership as of the entry at `index` (thesis 5.1)."""
+    """A snapshot of the state machine and the membership at log index `index` (Raft thesis 5.1)."""
 
     index: int  # type: ignore[assignment]  # the field's word matters more than tuple.index
     term: int
@@ -259,7 +259,7 @@ RESPONSE_TYPES = frozenset(
 @mypyc_attr(serializable=True)
 @dataclass(slots=True)
 class Message:
-    """One message between two nodes, or between a node and its own storage threads.
+    """A message between two nodes, or between a node and its own storage threads.
 
     Attributes:
         type: the kind of message.

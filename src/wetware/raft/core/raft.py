@@ -1,4 +1,4 @@
-"""One Raft node: the role-independent handling of ticks, messages and membership changes.
+"""The parts of a Raft node that all roles share: handling of ticks, messages and membership changes.
 
 Invariants:
 

@@ -101,7 +101,7 @@ class Status:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class RawNode:
-    """One node of a Raft group.
+    """A member of a Raft group, as a state machine without I/O.
 
     Args:
         config: the settings of the node.

@@ -42,7 +42,7 @@ _TYPES_SENT_AFTER_PERSIST = frozenset(
 
 
 class RaftState:
-    """One node's state; see `RawNode` for the arguments and the interface.
+    """The state of a Raft node; see `RawNode` for the arguments and the interface.
 
     Selected attributes:
         messages, after_append: outgoing messages. Those in `after_append` are held until earlier writes are

@@ -3,9 +3,9 @@
 Invariants:
 
 1. The core only reads. Its caller writes, in this order for each `Ready`: hard state, snapshot, entries.
-2. A storage holds one snapshot, at index s (zero for none), and the entries s' + 1 … last without gaps, where
-   s' is at least s or equal to the index it was compacted to. `first_index` is s' + 1; the term at s' is
-   known too.
+2. A storage holds one snapshot (index zero means none), and consecutive entries from `first_index` to
+   `last_index`. The entries start right after the index up to which the log was compacted, or at which a
+   snapshot was installed. The term at that index is known too.
 3. Writing entries at an index that exists replaces it *and drops everything after it* (thesis figure 3.1,
    AppendEntries, step 3).
 4. A storage must never lose acknowledged data (thesis 3.8, "persisted state").

@@ -84,7 +84,7 @@ class WriteBatch:
     """The data that one `save` writes.
 
     `prepare` builds the batch, `flush` writes it to disk, and `adopt` makes it visible to the core. The
-    fields are internal to the log. After the flush, `places` holds the disk locations of the records, and
+    fields are internal to the log. After the flush, `locations` holds the disk locations of the records, and
     `ref` refers to the snapshot file.
     """
 
@@ -93,9 +93,9 @@ class WriteBatch:
     entries: Sequence[Entry] = ()
     snapshot: Snapshot | None = None
     restores: bool = False
-    places: Sequence[RecordLocation] = ()
+    locations: Sequence[RecordLocation] = ()
     ref: SnapshotRef | None = None  # set before `flush` if the snapshot file was already written
-    leftover: DiskError | None = None  # set if an obsolete file could not be removed
+    cleanup_error: DiskError | None = None  # set if an obsolete file could not be removed
 
 
 class DurableLog:
@@ -369,12 +369,12 @@ class DurableLog:
             kind = Kind.RESTORE if step.restores else Kind.SNAPSHOT
             records = [snapshot_record(kind, step.ref), *records]
         if records:
-            step.places = self._segments.append(records, self._preamble)
+            step.locations = self._segments.append(records, self._preamble)
         if step.ref is not None and self._snapshot is not None:
             try:  # done in this phase because it takes 0.1 s per GiB
                 snapshots.remove_other_snapshots(self._fs, [self._snapshot.name], step.ref)
             except DiskError as error:
-                step.leftover = error
+                step.cleanup_error = error
 
     def _new_snapshot(self, snapshot: Snapshot) -> SnapshotFile:
         sequence, self._next_snapshot = self._next_snapshot, self._next_snapshot + 1
@@ -393,19 +393,21 @@ class DurableLog:
             DiskError: an obsolete file could not be removed. The batch itself is durable.
         """
         self._hard_state = step.hard_state
-        if step.places:
+        if step.locations:
             self._stored_hard_state = step.hard_state
         if step.ref is not None and step.snapshot is not None:
             self._snapshot, self._conf_state = step.ref, step.snapshot.conf_state
             if step.restores:
                 self._index = EntryIndex(step.ref.index, step.ref.term, cache_size=self._config.cache_size)
-        places = step.places[len(step.places) - len(step.entries) :]  # the entries come last in their batch
-        for entry, place in zip(step.entries, places, strict=True):
+        locations = step.locations[
+            len(step.locations) - len(step.entries) :
+        ]  # the entries come last in their batch
+        for entry, place in zip(step.entries, locations, strict=True):
             self._index.append(entry.index, entry.term, entry.type, len(entry.data), place, entry=entry)
         if step.restores:
             self._drop_segments()
-        if step.leftover is not None:
-            raise step.leftover
+        if step.cleanup_error is not None:
+            raise step.cleanup_error
 
     # local snapshots and compaction
 

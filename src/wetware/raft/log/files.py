@@ -38,7 +38,7 @@ TOKEN_SIZE = 16
 
 
 class File(Protocol):
-    """One open file."""
+    """An open file of the log."""
 
     def read_at(self, offset: int, size: int) -> bytes:
         """Read up to `size` bytes at `offset`; fewer only at the end of the file."""

@@ -29,7 +29,7 @@ class EntryIndex:
         self.before = before
         self.before_term = before_term
         self._terms = array("Q")
-        self._places = array("Q")
+        self._locations = array("Q")
         self._sizes = array("I")
         self._changes: list[int] = []  # the indexes of membership changes
         self._cache: dict[int, Entry] = {}  # contiguous, ends with the last entry
@@ -56,7 +56,7 @@ class EntryIndex:
 
     def location(self, index: int) -> RecordLocation:
         """Return an entry's location on disk."""
-        packed = self._places[index - self.before - 1]
+        packed = self._locations[index - self.before - 1]
         return RecordLocation(packed >> _OFFSET_BITS, packed & ((1 << _OFFSET_BITS) - 1))
 
     def cached(self, index: int) -> Entry | None:
@@ -73,7 +73,7 @@ class EntryIndex:
         term: int,
         kind: int,
         size: int,
-        place: RecordLocation,
+        location: RecordLocation,
         *,
         entry: Entry | None = None,
     ) -> None:
@@ -81,7 +81,7 @@ class EntryIndex:
         if index <= self.last:
             self.truncate(index)
         self._terms.append(term)
-        self._places.append(place.sequence << _OFFSET_BITS | place.offset)
+        self._locations.append(location.sequence << _OFFSET_BITS | location.offset)
         self._sizes.append(size)
         if kind != EntryType.NORMAL:
             self._changes.append(index)
@@ -99,7 +99,7 @@ class EntryIndex:
         for gone in range(max(index, self.last + 1 - len(self._cache)), self.last + 1):
             self._uncache(gone)
         keep = index - self.before - 1
-        del self._terms[keep:], self._places[keep:], self._sizes[keep:]
+        del self._terms[keep:], self._locations[keep:], self._sizes[keep:]
         del self._changes[bisect_left(self._changes, index) :]
 
     def drop_through(self, index: int) -> None:
@@ -112,5 +112,5 @@ class EntryIndex:
             self._uncache(gone)
         count = index - self.before
         self.before = index
-        del self._terms[:count], self._places[:count], self._sizes[:count]
+        del self._terms[:count], self._locations[:count], self._sizes[:count]
         del self._changes[: bisect_right(self._changes, index)]

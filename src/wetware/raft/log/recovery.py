@@ -38,7 +38,7 @@ __all__ = ["Recovery"]
 
 
 class Recovery:
-    """One recovery pass over a log's segments.
+    """Reads and validates a log's segment files when the log is opened.
 
     Args:
         fs: the directory.

@@ -155,14 +155,14 @@ class Segments:
         """The number of the newest segment."""
         return self._tail.newest
 
-    def read(self, place: RecordLocation, payload: int) -> StoredRecord:
-        """Read the record at the location `place`. `payload` is the size of the record's payload in bytes.
+    def read(self, location: RecordLocation, payload: int) -> StoredRecord:
+        """Read the record at the location `location`. `payload` is the size of the record's payload in bytes.
 
         Raises:
             CorruptLogError: the record fails its checksum.
             DiskError: the read failed.
         """
-        sequence, offset = place
+        sequence, offset = location
         name = segment_name(sequence)
         try:
             data = self._file_of(sequence).read_at(offset, RECORD_SIZE + payload)

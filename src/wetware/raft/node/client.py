@@ -61,7 +61,7 @@ class RaftClient:
         self._members = members
         self._timeout = timeout
         self._attempt = attempt
-        self._at = 0
+        self._member_index = 0
         self._raft: Raft | None = None
         self._session: ClientSession | None = None
         self._opening = asyncio.Lock()
@@ -169,13 +169,13 @@ class RaftClient:
                 try:
                     async with asyncio.timeout(self._attempt):
                         if raft is None:
-                            raft = self._raft = await self._members[self._at]()
+                            raft = self._raft = await self._members[self._member_index]()
                         answer = await ask(raft)
                     if answer is not None:
                         return answer
                 except (WetwareError, OSError, TimeoutError):
                     if self._raft is raft:
                         self._raft = None
-                        self._at = (self._at + 1) % len(self._members)
+                        self._member_index = (self._member_index + 1) % len(self._members)
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, _MAX_BACKOFF_SECONDS)

@@ -1,4 +1,4 @@
-"""Responds to RPC calls from an event, without a task that waits for it.
+"""Responds to an RPC call when a later event occurs, without creating a task that waits for the event.
 
 A member can have thousands of calls in flight that each end with one event, such as an item being applied. A
 task per call would cost as much as all the consensus work for it.

@@ -44,7 +44,7 @@ class Link:
     Args:
         peer: the peer's id.
         connect: opens a transport to the peer, given the peer's id.
-        mail: the member's outgoing message queues.
+        outbound: the member's outgoing message queues.
         options: the member's settings.
         disconnected: called when the peer is lost and cannot be found again.
         reply: returns a function that piggybacks a batch on the response to one of the peer's calls, or None
@@ -55,7 +55,7 @@ class Link:
         self,
         peer: int,
         connect: Callable[[int], Awaitable[PeerPort]],
-        mail: Outbound,
+        outbound: Outbound,
         options: Options,
         disconnected: Callable[[int], None],
         reply: Callable[[int], Callable[[bytes], None] | None] = lambda _: None,
@@ -63,16 +63,16 @@ class Link:
         self.peer = peer
         self._reply = reply
         self._connect = connect
-        self._outbound = mail
+        self._outbound = outbound
         self._options = options
         self._disconnected = disconnected
-        self._waiting = asyncio.Event()
-        self._found = asyncio.Lock()
+        self._wakeup = asyncio.Event()
+        self._lookup_lock = asyncio.Lock()
         self._port: PeerPort | None = None
         self._watch: asyncio.Task[None] | None = None
         self._calls: deque[InFlightSend] = deque()
-        self._pause = _MIN_BACKOFF_SECONDS
-        self._since = 0.0  # the time at which the port was found
+        self._backoff_seconds = _MIN_BACKOFF_SECONDS
+        self._connected_at = 0.0  # the time at which the port was found
         self._busy = False
         self._error: WetwareError | None = None
 
@@ -82,7 +82,7 @@ class Link:
         if outbox and (reply := self._reply(self.peer)) is not None:
             reply(encode_batch(outbox.take(self._options.max_batch_bytes)))
         if self._port is None or self._busy or not self._send_queued(self._port):
-            self._waiting.set()
+            self._wakeup.set()
 
     def _send_queued(self, port: PeerPort) -> bool:
         """Send queued messages as long as flow control allows.
@@ -108,7 +108,7 @@ class Link:
         Raises:
             BrokenError: the peer cannot be found.
         """
-        async with self._found:
+        async with self._lookup_lock:
             if self._port is None:
                 try:
                     async with asyncio.timeout(self._options.send_timeout):
@@ -122,7 +122,7 @@ class Link:
                     raise BrokenError(
                         f"member {self.peer} was not found: the look-up failed with {type(error).__name__}"
                     ) from error
-                self._since = asyncio.get_running_loop().time()
+                self._connected_at = asyncio.get_running_loop().time()
                 self._calls.clear()
                 if self._watch is not None:
                     self._watch.cancel()
@@ -144,7 +144,7 @@ class Link:
         self._drop()
         if just_found:
             self._error = BrokenError(f"member {self.peer} disconnected right after the lookup")
-            self._waiting.set()  # makes the task back off and retry, even if no message is queued
+            self._wakeup.set()  # makes the task back off and retry, even if no message is queued
             self._disconnected(self.peer)
             return
         try:
@@ -153,19 +153,19 @@ class Link:
             self._disconnected(self.peer)
 
     def _was_just_connected(self) -> bool:
-        return asyncio.get_running_loop().time() < self._since + _MIN_BACKOFF_SECONDS
+        return asyncio.get_running_loop().time() < self._connected_at + _MIN_BACKOFF_SECONDS
 
     async def run(self) -> None:
         """Send until cancelled."""
         try:
             while True:
-                await self._waiting.wait()
-                self._waiting.clear()
+                await self._wakeup.wait()
+                self._wakeup.clear()
                 self._busy = True
                 try:
                     await self._send()
                     if not self._was_just_connected():
-                        self._pause = _MIN_BACKOFF_SECONDS
+                        self._backoff_seconds = _MIN_BACKOFF_SECONDS
                 except WetwareError as error:
                     await self._failed(error)
                 finally:
@@ -216,8 +216,8 @@ class Link:
                     return
         else:
             log.warning("member %d did not accept a message: %s", self.peer, error)
-        await asyncio.sleep(self._pause)
-        self._pause = min(2 * self._pause, _MAX_BACKOFF_SECONDS)
+        await asyncio.sleep(self._backoff_seconds)
+        self._backoff_seconds = min(2 * self._backoff_seconds, _MAX_BACKOFF_SECONDS)
 
     def _drop(self) -> None:
         port, self._port = self._port, None

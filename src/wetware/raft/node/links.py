@@ -1,4 +1,4 @@
-"""The links from one member to all the others.
+"""Manages a Raft member's connections (links) to the other members.
 
 Invariants:
 

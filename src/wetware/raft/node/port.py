@@ -78,14 +78,14 @@ class CapabilityPort:
         answered: Callable[[memoryview], None],
     ) -> None:
         self._raft = raft
-        self._now = unbatched(raft)
+        self._unbatched = unbatched(raft)
         self._known = known
         self._options = options
         self._answered = answered
 
     def send(self, batch: bytes) -> InFlightSend:
         """See `PeerPort.send`."""
-        return _InFlightBatch(self._now.send(msg=batch, takes_answer=True), self._answered)
+        return _InFlightBatch(self._unbatched.send(msg=batch, takes_answer=True), self._answered)
 
     async def send_snapshot(self, head: bytes, data: bytes) -> None:
         """Send a snapshot with streaming calls, which provide flow control. See `PeerPort.send_snapshot`."""

@@ -117,13 +117,13 @@ class MemberRuntime:
         )
         self._leader_waiters: set[asyncio.Future[None]] = set()
         self._leadership = self.member.leadership
-        self._paused = self._scheduled = self._stirred = False
+        self._paused = self._scheduled = self._had_event = False
         self._ended = False
         self._applier = Applier(self.member, self._spawn, self._wake, lambda: self._ended)
         self._stop = asyncio.Event()
         self._stopped = asyncio.Event()
-        self._alarm: asyncio.TimerHandle | None = None
-        self._group: asyncio.TaskGroup | None = None
+        self._deadline_timer: asyncio.TimerHandle | None = None
+        self._task_group: asyncio.TaskGroup | None = None
         self._main: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -195,7 +195,7 @@ class MemberRuntime:
 
     async def _run(self, started: asyncio.Event) -> None:
         self._loop = asyncio.get_running_loop()
-        self._soon = self._callback_scheduler()
+        self._call_soon = self._callback_scheduler()
         self._writer = Writer(
             self._loop,
             self._on_write_done,
@@ -204,7 +204,7 @@ class MemberRuntime:
         )
         try:
             async with asyncio.TaskGroup() as group:
-                self._group = group
+                self._task_group = group
                 self._spawn(self._tick_loop)
                 started.set()
                 if self.member.conf_state.voters == (self.id,):
@@ -216,7 +216,7 @@ class MemberRuntime:
                     task.cancel()
         finally:
             self._end()
-            self._group = None
+            self._task_group = None
             # Join the writer thread first: closing the log under a running write would corrupt its state.
             self._writer.close()
             self.member.log.prepare_shutdown()
@@ -252,8 +252,8 @@ class MemberRuntime:
         self._stop.set()
 
     def _spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
-        assert self._group is not None, "only a running member has work"
-        task = self._group.create_task(self._run_guarded(work))
+        assert self._task_group is not None, "only a running member has work"
+        task = self._task_group.create_task(self._run_guarded(work))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
@@ -262,7 +262,7 @@ class MemberRuntime:
 
     def _wake(self) -> None:
         """Schedule the member to advance once for all events of this event loop iteration."""
-        self._stirred = True
+        self._had_event = True
         self._schedule_turn()
 
     def _callback_scheduler(self) -> Callable[[Callable[[], None]], object]:
@@ -270,13 +270,13 @@ class MemberRuntime:
         return self._loop.call_soon
 
     def _schedule_turn(self) -> None:
-        if not self._scheduled and self._group is not None:
+        if not self._scheduled and self._task_group is not None:
             self._scheduled = True
-            self._soon(self._run_iteration)
+            self._call_soon(self._run_iteration)
 
     def _advance_now(self) -> None:
         """Advance the member immediately."""
-        self._stirred = True
+        self._had_event = True
         self._run_iteration()
 
     def _run_iteration(self) -> None:
@@ -304,20 +304,20 @@ class MemberRuntime:
         """
         member = self.member
         for _ in range(_STEPS_PER_TURN):
-            if self._stirred:
-                self._stirred = False
+            if self._had_event:
+                self._had_event = False
                 member.advance(self._loop.time())
                 self._set_timer()
                 self._links.send()
             if self._drive_writes():
                 self._links.send()  # acknowledgements
-                self._stirred = True
+                self._had_event = True
                 if not member.has_applies:
                     continue
             if self._applier.busy or not member.has_applies:
                 return False
             self._applier.begin()
-            self._stirred = True
+            self._had_event = True
             if member.has_outcomes:
                 break
         return True
@@ -393,15 +393,15 @@ class MemberRuntime:
 
     def _set_timer(self) -> None:
         """Set a timer for `Member.next_deadline`, because no other event would wake the member then."""
-        due, alarm = self.member.next_deadline, self._alarm
+        due, alarm = self.member.next_deadline, self._deadline_timer
         if due is None or (alarm is not None and alarm.when() <= due):
             return  # an early alarm is harmless
         if alarm is not None:
             alarm.cancel()
-        self._alarm = self._loop.call_at(due, self._on_timer)
+        self._deadline_timer = self._loop.call_at(due, self._on_timer)
 
     def _on_timer(self) -> None:
-        self._alarm = None
+        self._deadline_timer = None
         self._advance_now()
 
     def _reply(self, peer: int) -> Callable[[bytes], None] | None:  # noqa: ARG002 - used by subclasses
@@ -432,7 +432,7 @@ class MemberRuntime:
     def _check_running(self) -> None:
         if self.failure is not None:
             raise NodeFailedError(f"member {self.id} has failed; ask another member")
-        if self._ended or self._group is None:
+        if self._ended or self._task_group is None:
             raise StoppedError(f"member {self.id} is not running; ask another member")
 
     def _deadline(self, timeout: float | None) -> float:

@@ -27,14 +27,14 @@ __all__ = ["Client", "Request"]
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One attempt by a simulated client to perform an operation.
+    """An attempt by a simulated client to perform an operation.
 
     Attributes:
         client: the client.
         attempt: the attempt's number. Responses to earlier attempts are ignored.
         key: the key to read or write.
-        given: the operation, as a `Register` input.
-        patience: the timeout that the member is given for the request.
+        operation: the operation, as a `Register` input.
+        timeout: the timeout that the member is given for the request.
         session: the session id, the sequence number, and the sequence number up to which results are
             acknowledged. None for a put without a session, or for a request that opens a session.
         opens: whether the request opens a session.
@@ -43,8 +43,8 @@ class Request:
     client: Client
     attempt: int
     key: str
-    given: tuple[str | None, ...]
-    patience: int
+    operation: tuple[str | None, ...]
+    timeout: int
     session: tuple[int, int, int] | None = None
     opens: bool = False
 
@@ -54,12 +54,12 @@ class Request:
         Raises:
             WetwareError: the member refuses it.
         """
-        if self.given[0] == "get":
+        if self.operation[0] == "get":
             member.read(token, deadline)
         elif self.opens:
             member.proposals.open(token, deadline)
         else:
-            item = Item(self.key.encode(), encode_command(self.given))
+            item = Item(self.key.encode(), encode_command(self.operation))
             if self.session is None:
                 member.put(token, item, deadline)
             else:
@@ -122,15 +122,15 @@ class Client:
         world = self._world
         self._attempt += 1
         attempt = self._attempt
-        given, session = self._operation_input, self._session
-        assert given is not None, "there is something to ask"
+        operation, session = self._operation_input, self._session
+        assert operation is not None, "there is something to ask"
         within, opens = None, False
-        if given[0] != "get" and self._in_sessions:
+        if operation[0] != "get" and self._in_sessions:
             opens = session is None
             if session is not None:
                 within = (session.session, self._sequence, session.done)
         request = Request(
-            self, attempt, self._key, given, 200 + world.below(800), session=within, opens=opens
+            self, attempt, self._key, operation, 200 + world.below(800), session=within, opens=opens
         )
         if not self._target or world.chance(0.1):
             self._target = world.any_member()

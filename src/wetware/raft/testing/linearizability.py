@@ -33,7 +33,7 @@ __all__ = ["Model", "Operation", "Register", "Violation", "check", "check_regist
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One operation of one client, from its call to its return.
+    """A client's operation, with the times of its call and its return.
 
     Attributes:
         client: the caller.

@@ -46,12 +46,12 @@ class KeyValueMachine:
     """
 
     def __init__(self, waits: Callable[[], bool] = lambda: False) -> None:
-        self._waits = waits
+        self._should_defer = waits
         self.values: dict[str, str] = {}
 
     def apply(self, item: Item) -> bytes | DeferredResult[bytes]:
         """Apply a command made by `encode_command`."""
-        return DeferredResult(lambda: self._execute(item)) if self._waits() else self._execute(item)
+        return DeferredResult(lambda: self._execute(item)) if self._should_defer() else self._execute(item)
 
     def _execute(self, item: Item) -> bytes:
         key = item.key.decode()
@@ -76,7 +76,7 @@ class KeyValueMachine:
 
     def snapshot(self) -> bytes | Iterator[bytes] | DeferredResult[bytes]:
         """Return the state in a deterministic order, whole or in chunks."""
-        if self._waits():
+        if self._should_defer():
             return DeferredResult(self.state)
         state = self.state()
         return (state[at : at + _CHUNK_BYTES] for at in range(0, len(state), _CHUNK_BYTES))
@@ -87,7 +87,7 @@ class KeyValueMachine:
 
     def restore(self, data: bytes) -> DeferredResult[None] | None:
         """Restore the state that `snapshot` returned."""
-        if self._waits():
+        if self._should_defer():
             return DeferredResult(lambda: self._restore(data))
         self._restore(data)
         return None

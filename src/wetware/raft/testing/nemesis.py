@@ -38,11 +38,11 @@ class Nemesis:
 
     def __init__(self, world: Simulation) -> None:
         self._world = world
-        self._struck = [
+        self._faults = [
             *[self._crash] * 3,
             *[self._crash_while_writing] * 3,
-            *[self._part] * 3,
-            *[self._part_one_way] * 2,
+            *[self._partition] * 3,
+            *[self._partition_one_way] * 2,
             *[self._heal] * 7,
             self._storm,
             self._pause,
@@ -60,9 +60,9 @@ class Nemesis:
         world = self._world
         if world.ending:
             return
-        blow = self._struck[world.below(len(self._struck))]
-        world.count[blow.__name__.strip("_")] += 1
-        blow()
+        fault = self._faults[world.below(len(self._faults))]
+        world.count[fault.__name__.strip("_")] += 1
+        fault()
         world.at(1 + world.below(2 * world.options.calm), self.inject_fault)
 
     # machines
@@ -159,7 +159,7 @@ class Nemesis:
                 entries = server.log.entries(server.applied + 1, last + 1, 1 << 60)
                 if any(entry.type is not EntryType.NORMAL for entry in entries):
                     return False
-        return not self._world.is_change_under_way()
+        return not self._world.is_change_in_flight()
 
     # the network
 
@@ -170,12 +170,12 @@ class Nemesis:
         size = 1 + world.below(max(1, len(ids) // 2))
         return ids[:size], ids[size:]
 
-    def _part(self) -> None:
+    def _partition(self) -> None:
         one, other = self._random_split()
         self._world.note(f"part {one} {other}")
         self._world.network.partition(one, other)
 
-    def _part_one_way(self) -> None:
+    def _partition_one_way(self) -> None:
         one, other = self._random_split()
         if self._world.chance(0.5):
             one, other = other, one

@@ -73,19 +73,19 @@ class Server:
         self.id = node_id
         self.disk = SimulatedDisk(world.rng)
         self.up = self.lost = self.retired = self.paused = self.damaged = False
-        self.life = 0
+        self.incarnation = 0
         self.period = 100
         self.log: ObservedLog | None = None
         self.member: ObservedMember | None = None
         self._machine = KeyValueMachine()
         self._threaded = world.chance(world.options.async_share)
-        self._allowed: tuple[Promise, ...] = ((0, 0, 0, 0),)
+        self._disk_states: tuple[Promise, ...] = ((0, 0, 0, 0),)
         self._founding = founding
         self._backlog: deque[Callable[[], object]] = deque()
         self._due_ticks = 0
         self._commit_seen = 0
         self._scheduled = self._writing = self._applying = False
-        self._alarm: float | None = None
+        self._timer_deadline: float | None = None
 
     @property
     def node(self) -> RawNode | None:
@@ -117,10 +117,10 @@ class Server:
                 self.disk, LogConfig(segment_size=run.segment_size, cache_size=run.cache_size)
             )
             found = log.observe(self.id, world.invariants, world.count)
-            if found not in self._allowed:
+            if found not in self._disk_states:
                 raise ViolationError(
-                    f"durability: node {self.id} found {found} on disk, but wrote one of {self._allowed}; "
-                    "the fields are (term, vote, last index, last entry's term)"
+                    f"durability: node {self.id} found {found} on disk, but wrote one of {self._disk_states}"
+                    "; the fields are (term, vote, last index, last entry's term)"
                 )
             self.log = log
             if self._founding is not None and log.last_index() == 0:
@@ -153,7 +153,7 @@ class Server:
         self.up, self.damaged = True, False
         world.count["torn tails cut"] += log.cut > 0
         world.note(f"n{self.id} starts at {log.last_index()} cut {log.cut}")
-        world.at(world.below(self.period) + 1, self._tick, self.life)
+        world.at(world.below(self.period) + 1, self._tick, self.incarnation)
         self.schedule_turn()
 
     def _settings(self) -> _Settings:
@@ -182,12 +182,12 @@ class Server:
         self.world.note(f"n{self.id} {'loses power' if power else 'is killed'}")
         self.world.count["power failures" if power else "kills"] += 1
         if self.log is not None:
-            self._allowed = (self.log.promised, self.log.attempted)
-        self.life += 1
+            self._disk_states = (self.log.promised, self.log.attempted)
+        self.incarnation += 1
         self.up = self.paused = self._scheduled = self._writing = self._applying = False
         self.member = None
         self.world.ended(self, silently=power)
-        self._alarm = None
+        self._timer_deadline = None
         self._due_ticks = 0
         self._backlog.clear()
         self.disk.watch = None
@@ -226,12 +226,12 @@ class Server:
         for event in backlog:
             event()
 
-    def _can_run_now(self, life: int, event: Callable[[], object]) -> bool:
-        """Return whether an event can run now. `life` is the process incarnation that the event is for.
+    def _can_run_now(self, incarnation: int, event: Callable[[], object]) -> bool:
+        """Return whether an event that was scheduled for this `incarnation` of the process can run now.
 
         While the process is paused, the event is deferred.
         """
-        if life != self.life or not self.up:
+        if incarnation != self.incarnation or not self.up:
             return False
         if self.paused:
             self._backlog.append(event)
@@ -260,19 +260,19 @@ class Server:
 
     # events
 
-    def _tick(self, life: int) -> bool:
+    def _tick(self, incarnation: int) -> bool:
         """Deliver a tick of this node's clock. Return True if the tick had no effect."""
         member, world = self.member, self.world
-        if life != self.life or member is None:
+        if incarnation != self.incarnation or member is None:
             return True
-        world.at(self.period, self._tick, life)
+        world.at(self.period, self._tick, incarnation)
         if self.paused:
             self._due_ticks += 1
             return True
         self._pause_random_followers(member.core)
         before = world.events
         self._run_guarded(lambda member: member.tick(world.seconds))
-        self._turn(self.life)
+        self._turn(self.incarnation)
         return world.events <= before + 1  # only the turn was scheduled, and it has already run
 
     def _pause_random_followers(self, node: RawNode) -> None:
@@ -287,12 +287,12 @@ class Server:
 
     def receive(self, batch: bytes, sender: int) -> None:
         """Handle a batch of messages."""
-        if self._can_run_now(self.life, lambda: self.receive(batch, sender)):
+        if self._can_run_now(self.incarnation, lambda: self.receive(batch, sender)):
             self._run_guarded(lambda member: self._deliver(member, decode_batch(batch, self.id, sender)))
 
     def receive_snapshot(self, message: Message) -> None:
         """Handle a snapshot."""
-        if self._can_run_now(self.life, lambda: self.receive_snapshot(message)):
+        if self._can_run_now(self.incarnation, lambda: self.receive_snapshot(message)):
             self._run_guarded(lambda member: self._deliver(member, [message]))
 
     def _deliver(self, member: ObservedMember, messages: Sequence[Message]) -> None:
@@ -301,36 +301,36 @@ class Server:
         except DroppedError:
             self.world.count["refused messages"] += 1
 
-    def lost_message(self, life: int, peer: int) -> None:
+    def lost_message(self, incarnation: int, peer: int) -> None:
         """Handle the transport's report that a message to a peer was lost."""
-        if self._can_run_now(life, lambda: self.lost_message(life, peer)):
+        if self._can_run_now(incarnation, lambda: self.lost_message(incarnation, peer)):
             self._run_guarded(lambda member: member.outbound.lost(peer))
 
-    def disconnected(self, life: int, peer: int) -> None:
+    def disconnected(self, incarnation: int, peer: int) -> None:
         """Handle the transport's report that a peer is disconnected and cannot be reached."""
-        if self._can_run_now(life, lambda: self.disconnected(life, peer)):
+        if self._can_run_now(incarnation, lambda: self.disconnected(incarnation, peer)):
             self._run_guarded(lambda member: member.disconnected(peer))
 
-    def snapshot_sent(self, life: int, peer: int, *, ok: bool) -> None:
+    def snapshot_sent(self, incarnation: int, peer: int, *, ok: bool) -> None:
         """Handle the transport's report on whether a snapshot has arrived."""
-        if self._can_run_now(life, lambda: self.snapshot_sent(life, peer, ok=ok)):
+        if self._can_run_now(incarnation, lambda: self.snapshot_sent(incarnation, peer, ok=ok)):
             self._run_guarded(lambda member: member.snapshot_sent(peer, ok=ok))
 
     def request(self, request: Request) -> None:
         """Handle a client's request."""
-        if not self._can_run_now(self.life, lambda: self.request(request)):
+        if not self._can_run_now(self.incarnation, lambda: self.request(request)):
             return
-        life, world = self.life, self.world
+        incarnation, world = self.incarnation, self.world
 
         def answer(result: Any) -> None:
-            if life == self.life:
+            if incarnation == self.incarnation:
                 if result is None:
                     result = self._machine.values.get(request.key)
                 world.answer(request, result)
 
         def ask(member: ObservedMember) -> None:
             try:
-                request.submit(member, answer, world.seconds + request.patience * TIME_UNIT_SECONDS)
+                request.submit(member, answer, world.seconds + request.timeout * TIME_UNIT_SECONDS)
             except WetwareError as error:
                 if isinstance(error, InternalError):
                     raise
@@ -345,13 +345,13 @@ class Server:
         """Schedule a simulated event loop iteration, in which the member handles all events so far."""
         if not self._scheduled and self.member is not None:
             self._scheduled = True
-            self.world.at(self.world.below(20), self._turn, self.life)
+            self.world.at(self.world.below(20), self._turn, self.incarnation)
 
-    def _turn(self, life: int) -> bool | None:
+    def _turn(self, incarnation: int) -> bool | None:
         """Run one simulated event loop iteration. Return True if there was nothing to do."""
         if not self._scheduled:
             return True
-        if self._can_run_now(life, lambda: self._turn(life)):
+        if self._can_run_now(incarnation, lambda: self._turn(incarnation)):
             self._run_guarded(self._work)
             self._scheduled = False
         return None
@@ -388,13 +388,15 @@ class Server:
 
     def _set_timer(self, member: ObservedMember) -> None:
         due = member.next_deadline
-        if due is not None and due != self._alarm:
-            self._alarm = due
-            self.world.at(int((due - self.world.seconds) / TIME_UNIT_SECONDS) + 2, self._on_timer, self.life)
+        if due is not None and due != self._timer_deadline:
+            self._timer_deadline = due
+            self.world.at(
+                int((due - self.world.seconds) / TIME_UNIT_SECONDS) + 2, self._on_timer, self.incarnation
+            )
 
-    def _on_timer(self, life: int) -> None:
-        self._alarm = None
-        if self._can_run_now(life, lambda: self._on_timer(life)):
+    def _on_timer(self, incarnation: int) -> None:
+        self._timer_deadline = None
+        if self._can_run_now(incarnation, lambda: self._on_timer(incarnation)):
             self.schedule_turn()
 
     # writing
@@ -408,21 +410,21 @@ class Server:
             if not job.light:
                 if self._threaded:
                     self._writing = True
-                    self.world.at(self.world.below(50) + 1, self._write, self.life, job)
+                    self.world.at(self.world.below(50) + 1, self._write, self.incarnation, job)
                     return False
                 job.run()
             if member.written(job):
                 return True
         return False
 
-    def _write(self, life: int, job: WriteJob) -> None:
+    def _write(self, incarnation: int, job: WriteJob) -> None:
         """Perform a write job as the log's writer thread would. The member is notified later."""
-        if self._can_run_now(life, lambda: self._write(life, job)):
+        if self._can_run_now(incarnation, lambda: self._write(incarnation, job)):
             self._run_guarded(lambda _: job.run())
-            self.world.at(self.world.below(10) + 1, self._on_write_done, life, job)
+            self.world.at(self.world.below(10) + 1, self._on_write_done, incarnation, job)
 
-    def _on_write_done(self, life: int, job: WriteJob) -> None:
-        if self._can_run_now(life, lambda: self._on_write_done(life, job)):
+    def _on_write_done(self, incarnation: int, job: WriteJob) -> None:
+        if self._can_run_now(incarnation, lambda: self._on_write_done(incarnation, job)):
             self._writing = False
             self._run_guarded(lambda member: member.written(job))
 
@@ -438,12 +440,14 @@ class Server:
             self._applying = False
         else:
             self._applying = True
-            self.world.at(self.world.below(60) + 1, self._on_await_finished, self.life, applying, waits)
+            self.world.at(
+                self.world.below(60) + 1, self._on_await_finished, self.incarnation, applying, waits
+            )
 
     def _on_await_finished(
-        self, life: int, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]
+        self, incarnation: int, applying: Generator[Awaitable[Any], Any, None], waits: Awaitable[Any]
     ) -> None:
-        if self._can_run_now(life, lambda: self._on_await_finished(life, applying, waits)):
+        if self._can_run_now(incarnation, lambda: self._on_await_finished(incarnation, applying, waits)):
             try:
                 next(waits.__await__())
             except StopIteration as done:

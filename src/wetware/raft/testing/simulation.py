@@ -85,7 +85,7 @@ class Result:
 
 
 class Simulation:
-    """One run of the simulation. An instance can run only once.
+    """A simulated Raft cluster with its clients and faults. An instance can run only once.
 
     Args:
         seed: determines the whole run.
@@ -184,7 +184,7 @@ class Simulation:
         """The newest membership that any node has applied."""
         return self.invariants.membership or self._founding
 
-    def is_change_under_way(self) -> bool:
+    def is_change_in_flight(self) -> bool:
         """Return whether a message in flight may deliver a membership change request to a leader."""
         return any(
             message.type is MessageType.PROP and any(entry.type for entry in message.entries)
@@ -237,12 +237,14 @@ class Simulation:
         """
         delays = self.network.delays()
         for delay in delays:
-            self.at(delay, self._arrive, messages, batch, server.id, peer, server.life)
+            self.at(delay, self._arrive, messages, batch, server.id, peer, server.incarnation)
         if not delays:
             self.count["messages lost"] += 1
-            self._report_lost(server.id, server.life, peer)
+            self._report_lost(server.id, server.incarnation, peer)
 
-    def _arrive(self, messages: Sequence[Message], batch: bytes, sender: int, peer: int, life: int) -> None:
+    def _arrive(
+        self, messages: Sequence[Message], batch: bytes, sender: int, peer: int, incarnation: int
+    ) -> None:
         receiver = self.servers.get(peer)
         if receiver is not None and receiver.up and self.network.is_open(sender, peer):
             what = ", ".join(f"{one.type.name} {one.term} {one.index} {len(one.entries)}" for one in messages)
@@ -250,21 +252,21 @@ class Simulation:
             receiver.receive(batch, sender)
         else:
             self.count["messages cut"] += 1
-            self._report_lost(sender, life, peer)
+            self._report_lost(sender, incarnation, peer)
 
-    def _report_lost(self, sender: int, life: int, peer: int) -> None:
+    def _report_lost(self, sender: int, incarnation: int, peer: int) -> None:
         if self.chance(0.3):
             server = self.servers[sender]
-            self.at(1 + self.below(100), server.lost_message, life, peer)
+            self.at(1 + self.below(100), server.lost_message, incarnation, peer)
             if self.chance(0.2):
-                self.at(1 + self.below(100), server.disconnected, life, peer)
+                self.at(1 + self.below(100), server.disconnected, incarnation, peer)
 
     def ended(self, server: Server, *, silently: bool) -> None:
         """Handle the end of a process. Its peers see their connections break, unless `silently` is set."""
         for other in self.servers.values():
             reached = other is not server and other.up and self.network.is_open(server.id, other.id)
             if reached and not silently:
-                self.at(1 + self.below(10), other.disconnected, other.life, server.id)
+                self.at(1 + self.below(10), other.disconnected, other.incarnation, server.id)
 
     def send_snapshot(self, server: Server, message: Message) -> None:
         """Deliver a snapshot, separately from the node's other messages.
@@ -272,9 +274,16 @@ class Simulation:
         The sender is told whether it arrived.
         """
         delays = self.network.delays()
-        self.at(max(delays, default=100), self._snapshot_arrives, server, server.life, message, bool(delays))
+        self.at(
+            max(delays, default=100),
+            self._snapshot_arrives,
+            server,
+            server.incarnation,
+            message,
+            bool(delays),
+        )
 
-    def _snapshot_arrives(self, sender: Server, life: int, message: Message, arrives: bool) -> None:
+    def _snapshot_arrives(self, sender: Server, incarnation: int, message: Message, arrives: bool) -> None:
         receiver = self.servers.get(message.to)
         arrives = arrives and receiver is not None and receiver.up
         arrives = arrives and self.network.is_open(sender.id, message.to)
@@ -283,10 +292,10 @@ class Simulation:
             head = decode_snapshot_head(encode_snapshot_head(message), message.to, sender.id)
             self.note(f"n{sender.id}>n{message.to} SNAP {message.term} {message.snapshot.index}")
             receiver.receive_snapshot(head.complete(message.snapshot.data))
-        self.at(1 + self.below(100), self._snapshot_sent, sender, life, message.to, arrives)
+        self.at(1 + self.below(100), self._snapshot_sent, sender, incarnation, message.to, arrives)
 
-    def _snapshot_sent(self, sender: Server, life: int, peer: int, ok: bool) -> None:
-        sender.snapshot_sent(life, peer, ok=ok)
+    def _snapshot_sent(self, sender: Server, incarnation: int, peer: int, ok: bool) -> None:
+        sender.snapshot_sent(incarnation, peer, ok=ok)
 
     def ask(self, node_id: int, request: Request) -> None:
         """Deliver a client's request to a node.

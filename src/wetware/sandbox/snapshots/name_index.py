@@ -1,4 +1,4 @@
-"""Finds the records that name a saved session, without reading those of all other sessions.
+"""Finds the name records of a saved session by its CID, without reading the records of other sessions.
 
     ROOT/sessions.names/CID/DIGEST   an empty file for each record `ROOT/sessions/DIGEST` that names CID
 

@@ -90,7 +90,7 @@ class Sessions(Protocol):
             BrokenError: The interpreter does not become idle in time.
         """
 
-    async def snapshot_from_capture(self, rested: Any, limits: Limits) -> SavedSession:
+    async def snapshot_from_capture(self, capture: Any, limits: Limits) -> SavedSession:
         """Turn the result of `capture_when_idle` into a snapshot, without storing it."""
 
     async def keep(

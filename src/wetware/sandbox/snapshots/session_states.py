@@ -44,8 +44,8 @@ class SessionStates:
             async def request_snapshot() -> None:
                 ready.set()
 
-            rested = await self._store.capture_when_idle(process, request_snapshot())
-            return await self._store.snapshot_from_capture(rested, process.fiber.limits)
+            capture = await self._store.capture_when_idle(process, request_snapshot())
+            return await self._store.snapshot_from_capture(capture, process.fiber.limits)
 
         state = _State(self._store, take())
         await asyncio.wait(
@@ -68,11 +68,11 @@ class SessionStates:
 class _State(State_Server):
     """The capability for one snapshot, which is available once `task` finishes."""
 
-    __slots__ = ("_kept", "_store", "task")
+    __slots__ = ("_store", "_stored_session", "task")
 
     def __init__(self, store: SessionStore, finding: Coroutine[Any, Any, SavedSession]) -> None:
         self._store = store
-        self._kept: SavedSession | None = None
+        self._stored_session: SavedSession | None = None
         self.task = asyncio.ensure_future(finding)
         self.task.add_done_callback(lambda task: task.cancelled() or task.exception())  # each call reports it
 
@@ -91,8 +91,8 @@ class _State(State_Server):
 
     async def keep(self, *, copies: int, until: int, context: Any) -> Any:
         kept = await self._store.keep(await self.wait_for_snapshot(), copies=copies, expires=until)
-        self._kept = kept
+        self._stored_session = kept
         return {"cid": kept.cid.binary}
 
     async def forget(self, *, context: Any) -> None:
-        await self._store.remove(self._kept or await self.wait_for_snapshot())
+        await self._store.remove(self._stored_session or await self.wait_for_snapshot())

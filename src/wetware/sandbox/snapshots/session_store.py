@@ -156,10 +156,10 @@ class SessionStore:
         return taken.result()
 
     async def snapshot_from_capture(
-        self, rested: IdleProcessCapture | WorkerSnapshot, limits: Limits
+        self, capture: IdleProcessCapture | WorkerSnapshot, limits: Limits
     ) -> LoadedSession:
         """See `Sessions.snapshot_from_capture`."""
-        return LoadedSession(await asyncio.to_thread(rested.state), limits)
+        return LoadedSession(await asyncio.to_thread(capture.state), limits)
 
     async def keep(
         self, saved: SavedSession, name: str = "", *, copies: int = 1, expires: float = 0.0

@@ -226,7 +226,7 @@ class _Fetch:
         async with self._slots:
             seeking = asyncio.create_task(self._find_holders())
             try:
-                incoming = await self._claim(await self._manifest())
+                incoming = await self._start_incoming(await self._manifest())
                 if incoming is None:
                     return
                 try:
@@ -242,7 +242,7 @@ class _Fetch:
                 self._transfer = None
                 self._holders.clear()
 
-    async def _claim(self, manifest: Manifest) -> IncomingBlob | None:
+    async def _start_incoming(self, manifest: Manifest) -> IncomingBlob | None:
         """Start the transfer into the store.
 
         Return None if another process has fetched the blob meanwhile.
@@ -284,7 +284,7 @@ class _Fetch:
         while True:
             if self._transfer is not None:
                 self._transfer.search_finished = True
-                self._transfer.news.set()  # let the transfer duplicate requests to slow holders
+                self._transfer.wakeup.set()  # let the transfer duplicate requests to slow holders
             await asyncio.sleep(POLL_INTERVAL_SECONDS)
             for holder in [holder for holder, pieces in self._holders.items() if pieces is not None]:
                 await self._query_pieces(holder)

@@ -1,4 +1,4 @@
-"""Stores the holds on blobs (`core/access.py`).
+"""Stores the records of which accounts use each blob (`Hold` in `core/access.py`).
 
     ROOT/pins/DIGEST      the holds that protect the blob from eviction
     ROOT/cached/DIGEST    the other holds

@@ -102,7 +102,7 @@ class IncomingBlob:
         self._sparse: set[str] = set()  # contents with all-zero pieces, which are not written
         self._descriptor = -1
         with store.locked():
-            self._claim()
+            self._lock_and_reserve()
         try:
             self._prepare()
         except BaseException:
@@ -110,7 +110,7 @@ class IncomingBlob:
             raise
         store.incoming[cid] = self
 
-    def _claim(self) -> None:
+    def _lock_and_reserve(self) -> None:
         """Lock the transfer's directory and reserve disk space.
 
         The caller must hold the blob store's lock.

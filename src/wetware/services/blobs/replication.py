@@ -22,16 +22,16 @@ def rank_nodes(cid: BlobCid, peers: Iterable[str]) -> list[str]:
 
 
 async def replicate(
-    places: Sequence[str], wanted: int, ask: Callable[[str], Awaitable[None]]
+    nodes: Sequence[str], wanted: int, store_on: Callable[[str], Awaitable[None]]
 ) -> tuple[int, str]:
-    """Call `ask` for one node after another until `wanted` calls have succeeded.
+    """Call `store_on` for one node after another until `wanted` calls have succeeded.
 
     Return the number of successful calls and the last error message.
     """
-    rest, had, failure = list(places), 0, ""
+    rest, had, failure = list(nodes), 0, ""
     while rest and had < wanted:
         asked, rest = rest[: wanted - had], rest[wanted - had :]
-        for answer in await asyncio.gather(*map(ask, asked), return_exceptions=True):
+        for answer in await asyncio.gather(*map(store_on, asked), return_exceptions=True):
             if answer is None:
                 had += 1
             elif isinstance(answer, WetwareError):

@@ -44,7 +44,10 @@ class BlobRights(NamedTuple):
 
 
 class InFlightBytes:
-    """Counts the bytes in an account's transfers and open directories: unpinned, but not evictable."""
+    """Counts the bytes of an account's unpinned blobs that cannot be evicted because they are in use.
+
+    A blob is in use while it is being transferred, or while it is open as a directory.
+    """
 
     __slots__ = ("__weakref__", "_open", "_size")
 

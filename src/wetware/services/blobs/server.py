@@ -1,4 +1,4 @@
-"""A node's blobs as capabilities: `blobs.capnp`.
+"""Serves a node's blobs over RPC, implementing the interfaces of `blobs.capnp`.
 
 Invariants:
 

@@ -139,7 +139,7 @@ class SpaceManager:
 
     # --- eviction ---
     def free_space(self, needed: int) -> None:
-        """Make room for `needed` bytes, evicting other blobs if necessary.
+        """Ensure that `needed` bytes are free, evicting other blobs if necessary.
 
         Raises:
             LimitError: there would not be enough space even after evicting every blob that can be evicted.

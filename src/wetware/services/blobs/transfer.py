@@ -1,6 +1,6 @@
-"""Transfers a blob's pieces from several holders in parallel to one destination.
+"""Downloads a blob's chunks (pieces) from several peers (holders) in parallel.
 
-    transfer = Transfer(cid, place)
+    transfer = Transfer(cid, destination)
     transfer.offer(holder)
     await transfer.run()
 
@@ -50,7 +50,7 @@ class Destination(Protocol):
 
     @property
     def here(self) -> bytearray:
-        """One byte per piece: 1 if the piece need not be fetched."""
+        """A flag for each chunk of the blob: 1 if the chunk is already present, else 0."""
 
     def write(self, first: int, count: int, content: bytes | memoryview) -> None:
         """Verify and write pieces. Raises `WrongPieceError` if one is corrupt."""
@@ -95,44 +95,44 @@ class Transfer:
 
     Args:
         cid: the blob's CID.
-        place: the destination of the pieces.
+        destination: the destination of the pieces.
         on_progress: a progress callback, called with (bytes received, total bytes).
 
     Attributes:
-        news: an event that wakes the transfer. Set it when a peer has been added or some time has passed.
-        sought: whether the search for peers that have the blob has finished.
+        wakeup: an event that wakes the transfer. Set it when a peer has been added or some time has passed.
+        search_finished: whether the search for peers that have the blob has finished.
     """
 
     def __init__(
         self,
         cid: BlobCid | Cid,
-        place: Destination,
+        destination: Destination,
         *,
         on_progress: Callable[[int, int], None] | None = None,
     ) -> None:
         self._cid = cid
-        self._destination = place
+        self._destination = destination
         self._on_progress = on_progress
-        manifest = place.manifest
+        manifest = destination.manifest
         sizes = list(manifest.sizes())
         start = random.randrange(manifest.count) if manifest.count else 0  # noqa: S311 - no secret
-        self._download = Download(sizes, place.here, start)
-        missing = sum(size for size, here in zip(sizes, place.here, strict=True) if not here)
+        self._download = Download(sizes, destination.here, start)
+        missing = sum(size for size, here in zip(sizes, destination.here, strict=True) if not here)
         self._initial_bytes, self._size = manifest.size - missing, manifest.size
         self._holders: dict[Holder, int] = {}  # holder -> number of in-flight requests
         self._requests: set[asyncio.Task[None]] = set()
         self._writes = BatchedThreadRunner()
-        self.news = asyncio.Event()
+        self.wakeup = asyncio.Event()
         self.search_finished = False
 
     def offer(self, holder: Holder, pieces: bytes | None = None) -> None:
         """Add a peer to download from, or update the bitmap of its pieces (None if it has all pieces)."""
         self._holders.setdefault(holder, 0)
         self._download.offer(holder, pieces)
-        self.news.set()
+        self.wakeup.set()
 
     def drop_reasons(self) -> dict[str, str]:
-        """Return the reason why each dropped peer was dropped, keyed by the peer's name."""
+        """Return the peers that were dropped from the transfer, as a mapping from name to reason."""
         return {
             str(getattr(holder, "name", holder)): why for holder, why in self._download.drop_reasons().items()
         }
@@ -148,7 +148,7 @@ class Transfer:
         moved = loop.time()
         try:
             while self._download.left:
-                self.news.clear()
+                self.wakeup.clear()
                 self._send_requests()
                 if self.search_finished and not self._requests and self._download.is_stalled:
                     if not self._download.partial_holders() or loop.time() - moved > STALL_TIMEOUT_SECONDS:
@@ -156,7 +156,7 @@ class Transfer:
                 elif self._requests:
                     moved = loop.time()
                 self._report_progress()
-                await self.news.wait()
+                await self.wakeup.wait()
                 for task in [task for task in self._requests if task.done()]:
                     self._requests.discard(task)
                     task.result()
@@ -184,7 +184,7 @@ class Transfer:
                 if ask is not None:
                     self._holders[holder] += 1
                     task = loop.create_task(self._request(holder, ask))
-                    task.add_done_callback(lambda _: self.news.set())
+                    task.add_done_callback(lambda _: self.wakeup.set())
                     self._requests.add(task)
                     asked = True
 

@@ -1,4 +1,4 @@
-"""Uploads: blobs built from bytes that a program writes, whose CID is known only at the end.
+"""Builds a blob from the bytes that a program uploads. The blob's CID is known only at the end.
 
 An upload has a randomly named folder next to those of transfers, and reserves space as it grows. When it
 finishes, it becomes a transfer. The folder of a killed process is cleaned up like that of a transfer.

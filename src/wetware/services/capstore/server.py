@@ -1,4 +1,4 @@
-"""A node's capability store and its handles: `capstore.capnp`.
+"""Serves a node's capability store over RPC, implementing the interfaces of `capstore.capnp`.
 
 Invariants:
 
@@ -10,7 +10,7 @@ Invariants:
    and within `PROBE_INTERVAL_SECONDS` if it is reached through another node.
 4. A caller that watches for changes costs nothing until there are some.
 5. Names that start with `cluster/` are cluster-wide. Writes to them go through `SharedNames`, which keeps the
-   table in sync. An entry provided by another node is an `RemoteLocation`, and that node reports its loss.
+   table in sync. An entry provided by another node is a `RemoteLocation`, and that node reports its loss.
 
 Tested in `tests/services/test_capstore.py`.
 """
@@ -198,13 +198,13 @@ class NodeStore(Generic[K]):
     def _tick(self) -> None:
         self._timer = None
         self._sweeps += 1
-        self.sweep(ask=self._sweeps % round(PROBE_INTERVAL_SECONDS / SWEEP_INTERVAL_SECONDS) == 0)
+        self.sweep(ping_remote=self._sweeps % round(PROBE_INTERVAL_SECONDS / SWEEP_INTERVAL_SECONDS) == 0)
         self._schedule_sweep()
 
-    def sweep(self, *, ask: bool) -> None:
+    def sweep(self, *, ping_remote: bool) -> None:
         """Check whether the providers of the next batch of entries are gone, and mark such entries as lost.
 
-        If `ask` is true, also ping remote providers.
+        If `ping_remote` is true, also ping remote providers.
         """
         for name in [name for name, question in self._probes.items() if question.done]:
             del self._probes[name]
@@ -214,7 +214,7 @@ class NodeStore(Generic[K]):
                 continue
             if is_lost(held):
                 self.mark_lost(name, held)
-            elif ask and name not in self._probes and is_remote(held):
+            elif ping_remote and name not in self._probes and is_remote(held):
                 # One probe at a time, or they would pile up in the channel of a paused guest.
                 self._probes[name] = probe(held, partial(self.mark_lost, name, held))
 

@@ -55,7 +55,7 @@ class SharedNames(Protocol):
     async def refresh(self, prefix: str) -> None:
         """Bring the entries whose names start with `prefix` up to date."""
 
-    async def fetch(self, place: RemoteLocation) -> Client:
+    async def fetch(self, location: RemoteLocation) -> Client:
         """Get a capability from the node that holds it. Raises a `BrokenError` if it is gone."""
 
     def changed(self, name: str) -> None:

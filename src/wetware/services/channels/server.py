@@ -1,4 +1,4 @@
-"""Channels as capabilities: `channel.capnp`.
+"""Serves channels over RPC, implementing the interfaces of `channel.capnp`.
 
 Invariants:
 
@@ -209,7 +209,7 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
         FailedError: the case sends to a closed channel.
         DisconnectedError: no handle to the other end of the channel is left.
     """
-    operation = Operation(cases, approves=True)
+    operation = Operation(cases, provisional=True)
     outcome = _own_outcome(operation, start(operation))
     if outcome is None:
         if poll:
@@ -226,7 +226,7 @@ async def run(*cases: Case[Any], poll: bool = False) -> Outcome | None:
     if outcome.how == "abandoned":
         ends = "send to it" if outcome.case.value is None else "receive from it"
         raise DisconnectedError(
-            f"the channel's other end is gone: nobody else holds a handle that can {ends}"
+            f"the channel's other end is gone: no other process holds a handle that can {ends}"
         )
     if outcome.how == "closed" and outcome.case.value is not None:
         raise FailedError(f"{CLOSED_MESSAGE}: cannot send")

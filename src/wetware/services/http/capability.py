@@ -1,4 +1,4 @@
-"""HTTP requests to granted hosts, as a capability: `http.capnp`.
+"""The capability to send HTTP requests to granted hosts (`http.capnp`).
 
     http = Http("example.org", "*.site.test=127.0.0.1:8080", methods=["GET"])
     await node.spawn("crawler.wasm", capabilities={"http": http})

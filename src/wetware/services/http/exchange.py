@@ -1,4 +1,4 @@
-"""One HTTP request and its response, run as a task until it completes, times out or is cancelled.
+"""Runs an HTTP request and its response as a task, until it completes, times out or is cancelled.
 
 Invariants:
 
@@ -158,7 +158,7 @@ class Exchange:
 
     async def _send(self, request: Request, redirects: int) -> Request | None:
         """Send a request and deliver its response. If it is redirected, return the next request instead."""
-        headers, unpacks = outgoing_headers(request, self._permit(request))
+        headers, decompress = outgoing_headers(request, self._permit(request))
         head = request_head(request, headers)
         promised = body_length(headers) if request.streamed else None
         is_repeatable = request.method in IDEMPOTENT_METHODS and not request.streamed
@@ -173,7 +173,7 @@ class Exchange:
                     # The upload was cut short, so the server would take the next request for the rest of the
                     # body.
                     connection.response.persistent = False
-                return await self._deliver_response(connection, request, redirects, unpacks=unpacks)
+                return await self._deliver_response(connection, request, redirects, decompress=decompress)
             except (
                 BrokenError
             ):  # the server may have closed an idle connection: retry once (RFC 9112, section 9.3.1)
@@ -183,7 +183,7 @@ class Exchange:
                 self._pool.release(connection, request.url)
 
     async def _deliver_response(
-        self, connection: Connection, request: Request, redirects: int, *, unpacks: bool
+        self, connection: Connection, request: Request, redirects: int, *, decompress: bool
     ) -> Request | None:
         """Deliver the response. If it is a redirect to follow, return the next request instead."""
         response = await connection.head()
@@ -193,7 +193,7 @@ class Exchange:
             following = redirect_request(request, response.status, location)
             if following is not None:
                 return following
-        packed = unpacks and _is_gzip(received)
+        packed = decompress and _is_gzip(received)
         if packed:
             received = tuple(pair for pair in received if pair[0].lower() not in _COMPRESSION_HEADERS)
         self._head.set_result(ResponseHeaders(response.status, received, str(request.url)))

@@ -1,4 +1,4 @@
-"""The permission of an HTTP capability: its hosts, methods and secret headers."""
+"""The hosts and methods that an HTTP capability permits, and the secret headers that it adds."""
 
 from __future__ import annotations
 

@@ -50,9 +50,9 @@ class _Body(ByteSource_Server):
 
     __slots__ = ("_guest", "_waiting")
 
-    def __init__(self, guest: _Guest, begun: bytes) -> None:
+    def __init__(self, guest: _Guest, on_request: bytes) -> None:
         self._guest = guest
-        self._waiting = begun
+        self._waiting = on_request
 
     async def pull(self, *, limit: int, context: Any) -> Any:
         content = self._waiting or await self._guest.body()
@@ -90,10 +90,10 @@ class _Guest:
                 status_code=101, headers=[("Connection", "Upgrade"), ("Upgrade", "TLS/1.3, HTTP/1.1")]
             )
         )
-        begun, _ended = self.state.trailing_data
+        on_request, _ended = self.state.trailing_data
         self.state = h11.Connection(h11.SERVER, MAX_HEAD_BYTES)
-        if begun:
-            self.state.receive_data(begun)
+        if on_request:
+            self.state.receive_data(on_request)
 
     async def send(self, event: Any) -> None:
         content = self.state.send(event)
@@ -102,7 +102,7 @@ class _Guest:
 
 
 async def serve(
-    stream: ChannelStream, requester: Requester, host: str, port: int, begun: Callable[[], None]
+    stream: ChannelStream, requester: Requester, host: str, port: int, on_request: Callable[[], None]
 ) -> None:
     """Serve the HTTP requests on one socket.
 
@@ -111,7 +111,7 @@ async def serve(
         requester: sends the requests.
         host: the host that the socket was opened for.
         port: the port that the socket was opened for.
-        begun: called at the start of each request.
+        on_request: called at the start of each request.
     """
     guest = _Guest(stream)
     authority = f"[{host}]" if ":" in host else host
@@ -126,7 +126,7 @@ async def serve(
                 await guest.upgrade()
                 scheme = "https"
                 continue
-            begun()
+            on_request()
             await _proxy_request(guest, requester, request, base(scheme))
             if guest.state.our_state is not h11.DONE or guest.state.their_state is not h11.DONE:
                 return

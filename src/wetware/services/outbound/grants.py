@@ -79,7 +79,7 @@ def network_of(held: Mapping[str, Client | Server], usages: Sequence[Usage]) -> 
     return GuestNetwork(held.get(TCP), held.get(HTTP), usages)
 
 
-class Lendable(Protocol):
+class CopyableCapability(Protocol):
     """A capability that can be copied for several programs, so that each copy can be revoked separately."""
 
     def lent(self) -> Any:
@@ -92,15 +92,15 @@ class AccountNetwork(Generic[K]):
     Each session gets its own capabilities, so that one account can be revoked without affecting the others.
     """
 
-    def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: Lendable) -> None:
+    def __init__(self, http: HttpGrant, tcp: TcpGrant, **others: CopyableCapability) -> None:
         self._granted: dict[str, Any] = {**with_network(None, http, tcp), **others}
         self._account_by_capability: weakref.WeakKeyDictionary[Any, K] = weakref.WeakKeyDictionary()
 
     def factories(self) -> dict[str, Callable[[K], Server]]:
         """Return a factory for each capability name, which creates that capability for an account."""
-        return {name: partial(self._lend, server) for name, server in self._granted.items()}
+        return {name: partial(self._copy_for, server) for name, server in self._granted.items()}
 
-    def _lend(self, server: Lendable, account: K) -> Server:
+    def _copy_for(self, server: CopyableCapability, account: K) -> Server:
         lent: Server = server.lent()
         self._account_by_capability[lent] = account
         return lent

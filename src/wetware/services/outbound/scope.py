@@ -32,14 +32,14 @@ class Scope:
 
     Args:
         allowed: the permitted hosts and ports; None to permit everything that the parent scope permits.
-        above: the parent scope, which this scope restricts further.
+        parent: the parent scope, which this scope restricts further.
     """
 
     __slots__ = ("_allowed", "_close_callbacks", "_parent", "_revoked")
 
-    def __init__(self, allowed: AllowList | None, above: Scope | None = None) -> None:
+    def __init__(self, allowed: AllowList | None, parent: Scope | None = None) -> None:
         self._allowed = allowed
-        self._parent = above
+        self._parent = parent
         self._close_callbacks: set[Callable[[], object]] = set()
         self._revoked = ""
 

@@ -1,4 +1,4 @@
-"""Routers and topics as capabilities: `pubsub.capnp`.
+"""Serves pub/sub routers and topics over RPC, implementing the interfaces of `pubsub.capnp`.
 
 Invariants:
 
@@ -166,7 +166,7 @@ class Subscription:
 
 
 class RouterServer(Router_Server):
-    """One account's access to all topics."""
+    """The capability through which an account joins pub/sub topics."""
 
     __slots__ = ("_holder", "_pubsub")
 

@@ -30,16 +30,17 @@ def pack_messages(messages: Sequence[bytes]) -> tuple[list[int], bytes]:
     return list(map(len, messages)), b"".join(messages)
 
 
-def unpack_messages(sizes: Iterable[int], contents: bytes, most: int) -> tuple[bytes, ...]:
+def unpack_messages(sizes: Iterable[int], contents: bytes, max_messages: int) -> tuple[bytes, ...]:
     """Split a packed batch into its messages.
 
     Raises:
-        PackedBatchError: the sizes do not add up to the contents, or there are more than `most` messages.
+        PackedBatchError: the sizes do not add up to the contents, or there are more than `max_messages`
+            messages.
     """
     ends = list(accumulate(sizes, initial=0))
-    if ends[-1] != len(contents) or len(ends) > most + 1:
+    if ends[-1] != len(contents) or len(ends) > max_messages + 1:
         raise PackedBatchError(
-            f"{len(ends) - 1} messages of {ends[-1]} bytes were announced (at most {most}), "
+            f"{len(ends) - 1} messages of {ends[-1]} bytes were announced (at most {max_messages}), "
             f"but {len(contents)} bytes were received"
         )
     return tuple([contents[start:end] for start, end in pairwise(ends)])

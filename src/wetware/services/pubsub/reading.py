@@ -1,4 +1,4 @@
-"""The readers of a subscription: from an in-process mailbox, or from batches that a node sends.
+"""Reads a subscription's messages, either from an in-process queue or from batches that a node sends.
 
 A node sends the next batch only after the last one has been read. This backpressure means that excess
 messages are dropped, and counted, on the node.
@@ -77,17 +77,17 @@ class RemoteReader(Topic_Reader_Server):
     """Reads a subscription on another node. A batch is acknowledged only after the subscriber has read it."""
 
     def __init__(self) -> None:
-        self.begun: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self.started: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.lost = 0
         self._buffered: deque[ReceivedMessage] = deque()
         self._gap = 0
-        self._some = asyncio.Event()
+        self._has_messages = asyncio.Event()
         self._drained = asyncio.Event()
         self._error: BaseException | None = None
 
     async def take(self, *, messages: Any, lost: int, context: Any) -> Any:
-        if not self.begun.done():
-            self.begun.set_result(None)
+        if not self.started.done():
+            self.started.set_result(None)
         await self._take([(PeerId(bytes(m.node)), bytes(m.content)) for m in messages], lost)
 
     async def take_row(self, *, node: Any, sizes: Any, contents: Any, lost: int, context: Any) -> Any:
@@ -102,7 +102,7 @@ class RemoteReader(Topic_Reader_Server):
             self._buffered.append(ReceivedMessage(content, node, self._gap))
             self._gap = 0
         if self._buffered:
-            self._some.set()
+            self._has_messages.set()
             self._drained.clear()
             await self._drained.wait()
 
@@ -125,19 +125,19 @@ class RemoteReader(Topic_Reader_Server):
     async def _wait(self) -> None:
         if self._error is not None:
             raise self._error
-        self._some.clear()
-        await self._some.wait()
+        self._has_messages.clear()
+        await self._has_messages.wait()
 
     def ended(self, call: asyncio.Future[Any]) -> None:
         """Record the error that ended the `follow` RPC call, so that later reads raise that error."""
         error = None if call.cancelled() else call.exception()
         self._error = error or ClosedError("this subscription has ended")
-        self._some.set()
-        if not self.begun.done():
-            self.begun.set_exception(self._error)
+        self._has_messages.set()
+        if not self.started.done():
+            self.started.set_exception(self._error)
 
     def close(self) -> None:
         """Unblock the node's pending call, because the subscriber has stopped reading."""
         self._drained.set()
-        if self.begun.done() and not self.begun.cancelled():
-            self.begun.exception()
+        if self.started.done() and not self.started.cancelled():
+            self.started.exception()

@@ -127,7 +127,7 @@ class Relays:
     async def _wait_announced(self) -> None:
         """Wait until the other nodes have learned of this node's current subscriptions."""
         self._start_announcers()
-        await asyncio.gather(*(announcer.told.wait() for announcer in list(self._announcers.values())))
+        await asyncio.gather(*(announcer.announced.wait() for announcer in list(self._announcers.values())))
 
     def on_peer_joined(self, peer: PeerId) -> None:
         """Start announcing this node's topics to a node that has joined the cluster."""
@@ -239,18 +239,18 @@ class Relays:
 class _Announcer:
     """The task that announces this node's subscriptions to one other node."""
 
-    __slots__ = ("_relays", "_topics_changed", "peer", "task", "told")
+    __slots__ = ("_relays", "_topics_changed", "announced", "peer", "task")
 
     def __init__(self, relays: Relays, peer: PeerId) -> None:
         self.peer = peer
         self._relays = relays
         self._topics_changed = asyncio.Event()
-        self.told = asyncio.Event()
+        self.announced = asyncio.Event()
         self.task = relays._loop.create_task(self._run(), name=f"wants of {peer}")  # noqa: SLF001 - a part of it
 
     def request_announcement(self) -> None:
         """Announce again, because the topics have changed or the node may have forgotten them."""
-        self.told.clear()
+        self.announced.clear()
         self._topics_changed.set()
 
     async def _run(self) -> None:
@@ -269,7 +269,7 @@ class _Announcer:
                 continue
             backoff.reset()
             if not self._topics_changed.is_set():
-                self.told.set()
+                self.announced.set()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(RENEW_INTERVAL_SECONDS if names else None):
                     await self._topics_changed.wait()

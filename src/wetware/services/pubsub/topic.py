@@ -100,7 +100,7 @@ class Topic:
         call = asyncio.ensure_future(self.capability.follow(reader=reader, buffer=buffer))
         call.add_done_callback(reader.ended)
         try:
-            await reader.begun
+            await reader.started
             yield Subscription(reader)
         finally:
             call.cancel()

@@ -1,4 +1,4 @@
-"""TCP connections to granted hosts and ports, as a capability: `tcp.capnp`.
+"""The capability to open TCP connections to granted hosts and ports (`tcp.capnp`).
 
     tcp = Tcp("redis.test:6379=10.1.2.3")
     await node.spawn("app.py", capabilities={"tcp": tcp})

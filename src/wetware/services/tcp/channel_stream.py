@@ -18,16 +18,18 @@ class ChannelStream:
 
     Args:
         channel: the channel, which has no other receiver.
-        stir: called when the guest's socket may have become readable or writable.
-        moved: called with the number of bytes transferred in either direction.
+        wake_guest: called when the guest's socket may have become readable or writable.
+        count_bytes: called with the number of bytes transferred in either direction.
     """
 
     __slots__ = ("_channel", "_count_bytes", "_ended", "_read_buffer", "_readable", "_wake_guest")
 
-    def __init__(self, channel: Channel, stir: Callable[[], None], moved: Callable[[int], None]) -> None:
-        self._count_bytes = moved
+    def __init__(
+        self, channel: Channel, wake_guest: Callable[[], None], count_bytes: Callable[[int], None]
+    ) -> None:
+        self._count_bytes = count_bytes
         self._channel = channel
-        self._wake_guest = stir
+        self._wake_guest = wake_guest
         self._read_buffer = bytearray()
         self._ended = False
         self._readable = asyncio.Event()
@@ -79,8 +81,8 @@ class ChannelStream:
 
 
 def _ignore_byte_count(_size: int) -> None:
-    """Do nothing. Replaces `moved` once the stream is closed."""
+    """Do nothing. Replaces `count_bytes` once the stream is closed."""
 
 
 def _do_nothing() -> None:
-    """Do nothing. Replaces `wake` once the stream is closed."""
+    """Do nothing. Replaces `wake_guest` once the stream is closed."""

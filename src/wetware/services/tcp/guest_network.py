@@ -53,9 +53,9 @@ LINGER_SECONDS: Final = 30.0
 
 
 class _GuestSocket:
-    """One connection of a process. Implements `wasi2.sockets.Connecting`."""
+    """The host's side of a socket that a guest process has opened. Implements `wasi2.sockets.Connecting`."""
 
-    __slots__ = ("_lock", "_network", "_task", "_waker", "channel", "problem", "sent", "shut")
+    __slots__ = ("_lock", "_network", "_task", "_waker", "all_sent", "channel", "closed_by_guest", "problem")
 
     def __init__(self, network: GuestNetwork) -> None:
         self._network = network
@@ -64,8 +64,8 @@ class _GuestSocket:
         self._task: asyncio.Task[None] | None = None
         self.channel: Channel | None = None
         self.problem = ""
-        self.shut = False  # whether the process has closed the socket
-        self.sent = False  # whether everything that the process wrote has been sent
+        self.closed_by_guest = False  # whether the process has closed the socket
+        self.all_sent = False  # whether everything that the process wrote has been sent
 
     def ready(self, waker: Waker) -> bool:
         with self._lock:
@@ -80,14 +80,14 @@ class _GuestSocket:
 
     # --- on the loop
     def begin(self, host: str, port: int) -> None:
-        if not self.shut:
+        if not self.closed_by_guest:
             self._task = self._network.loop.create_task(self._run(host, port))
 
     def _closed(self) -> None:
-        self.shut = True
+        self.closed_by_guest = True
         if self._task is None or self._task.done():
             return
-        if self.channel is None or self.sent:
+        if self.channel is None or self.all_sent:
             self._task.cancel()
         else:
             self.channel.reader.close()
@@ -121,7 +121,7 @@ class _GuestSocket:
                     from wetware.services.http.proxy import serve
 
                     assert network.http is not None, "checked above"
-                    self.sent = True  # a closed socket needs no response, so closing may cancel the task
+                    self.all_sent = True  # a closed socket needs no response, so closing may cancel the task
                     await serve(stream, network.http, host, port, network.count_request)
             finally:
                 stream.close()
@@ -140,8 +140,8 @@ class _GuestSocket:
             while content := await stream.read(CHUNK_BYTES):
                 await connection.write(content=content)
             await connection.end()
-            self.sent = True
-            if self.shut:
+            self.all_sent = True
+            if self.closed_by_guest:
                 reading.cancel()
 
         with contextlib.suppress(ExceptionGroup):  # the connection was lost: both sides see EOF

@@ -34,20 +34,20 @@ class WorkerSlot:
         busy: whether the process is believed to have messages that it has not read yet.
         open: the number of requests that the process is handling.
         used: whether the process has ever been assigned a request.
-        together: the number of requests that are currently sent to the process in one batch.
+        batch_size: the number of requests that are currently sent to the process in one batch.
     """
 
-    __slots__ = ("busy", "open", "together", "used")
+    __slots__ = ("batch_size", "busy", "open", "used")
 
     def __init__(self) -> None:
         self.busy = False
         self.open = 0
         self.used = False
-        self.together = 1
+        self.batch_size = 1
 
     def record_latency(self, count: int, seconds: float) -> None:
         """Adjust the batch size from the duration of the process's last `count` requests."""
-        self.together = max(1, min(MAX_BATCH_SIZE, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
+        self.batch_size = max(1, min(MAX_BATCH_SIZE, int(BATCH_SECONDS * count / max(seconds, 1e-6))))
 
 
 P = TypeVar("P", bound=WorkerSlot)
@@ -60,45 +60,45 @@ class Dispatcher(Generic[P, R]):
         once: whether each process gets only one request.
 
     Attributes:
-        places: the records of the worker processes to which requests can be assigned.
+        slots: the records of the worker processes to which requests can be assigned.
         waiting: the requests that wait for a process.
     """
 
     def __init__(self, *, once: bool = False) -> None:
         self._once = once
-        self.places: list[P] = []
+        self.slots: list[P] = []
         self.waiting: deque[R] = deque()
 
     def offer(self, request: R) -> P | None:
         """Return the process for a new request, or queue the request and return None."""
         best = None
         if not self.waiting:
-            for place in self.places:
-                if not place.busy and (best is None or place.open < best.open):
-                    best = place
+            for slot in self.slots:
+                if not slot.busy and (best is None or slot.open < best.open):
+                    best = slot
         if best is None:
             self.waiting.append(request)
             return None
         self._assign_request(best)
         return best
 
-    def next_batch(self, place: P) -> list[R]:
+    def next_batch(self, slot: P) -> list[R]:
         """Return the next batch of requests for a process that has become free."""
-        place.busy = False
+        slot.busy = False
         waiting = self.waiting
-        if not waiting or place not in self.places:
+        if not waiting or slot not in self.slots:
             return []
-        share = 1 if self._once else min(place.together, -(-len(waiting) // len(self.places)))
+        share = 1 if self._once else min(slot.batch_size, -(-len(waiting) // len(self.slots)))
         given = [waiting.popleft() for _ in range(share)]
         for _ in given:
-            self._assign_request(place)
+            self._assign_request(slot)
         return given
 
-    def _assign_request(self, place: P) -> None:
-        place.busy = place.used = True
-        place.open += 1
+    def _assign_request(self, slot: P) -> None:
+        slot.busy = slot.used = True
+        slot.open += 1
         if self._once:
-            self.places.remove(place)
+            self.slots.remove(slot)
 
     def withdraw(self, request: R) -> bool:
         """Remove a request whose client has disconnected. Return whether the request was still queued."""
@@ -108,12 +108,12 @@ class Dispatcher(Generic[P, R]):
             return False
         return True
 
-    def add(self, place: P) -> list[R]:
+    def add(self, slot: P) -> list[R]:
         """Add a process that has started, and return its first batch of requests."""
-        self.places.append(place)
-        return self.next_batch(place)
+        self.slots.append(slot)
+        return self.next_batch(slot)
 
-    def remove(self, place: P) -> None:
+    def remove(self, slot: P) -> None:
         """Remove a worker process, so that no more requests are assigned to it."""
-        if place in self.places:
-            self.places.remove(place)
+        if slot in self.slots:
+            self.slots.remove(slot)

@@ -39,10 +39,10 @@ _INSPECTED_HEADERS: Final = frozenset({b"host", b"content-length", b"transfer-en
 class RefusedError(Exception):
     """A refused request, with the status and message of its response."""
 
-    def __init__(self, status: int, words: str) -> None:
-        super().__init__(status, words)
+    def __init__(self, status: int, message: str) -> None:
+        super().__init__(status, message)
         self.status = status
-        self.words = words
+        self.message = message
 
 
 ParsedRequest = tuple[str, bytes, bytes, int, bool, bool]

@@ -91,11 +91,19 @@ class ResponseEncoder:
 
     Attributes:
         keep: whether the connection is kept alive; the program's headers can disable this.
-        begun: whether the headers have been sent.
+        started: whether the headers have been sent.
         until_close: whether the end of the connection marks the end of the body.
     """
 
-    __slots__ = ("_chunked", "_is_http_10", "_omit_body", "_remaining_bytes", "begun", "keep", "until_close")
+    __slots__ = (
+        "_chunked",
+        "_is_http_10",
+        "_omit_body",
+        "_remaining_bytes",
+        "keep",
+        "started",
+        "until_close",
+    )
 
     def __init__(self, *, head: bool, old: bool, keep: bool) -> None:
         self._omit_body = head
@@ -103,7 +111,7 @@ class ResponseEncoder:
         self._chunked = False
         self._remaining_bytes: int | None = None  # bytes remaining of the declared length
         self.keep = keep
-        self.begun = False
+        self.started = False
         self.until_close = False
 
     def encode_head(self, status: int, lines: bytes, body: bytes, date: bytes, *, whole: bool) -> bytes:
@@ -162,7 +170,7 @@ class ResponseEncoder:
             end += b"connection: close\r\n"
         elif self._is_http_10:
             end += b"connection: keep-alive\r\n"
-        self.begun = True
+        self.started = True
         return b"%b%b%b%b\r\n%b" % (first, lines, b"" if dated else date, end, body)
 
     def encode_chunk(self, body: bytes, *, last: bool) -> bytes:
@@ -183,9 +191,9 @@ class ResponseEncoder:
         return content + b"0\r\n\r\n" if last else content
 
 
-def error_response(status: int, words: str, date: bytes, *, head: bool = False) -> bytes:
+def error_response(status: int, message: str, date: bytes, *, head: bool = False) -> bytes:
     """Serialize an error response from the node itself, which closes the connection."""
-    body = f"{status} {HTTPStatus(status).phrase}: {words}\n".encode()
+    body = f"{status} {HTTPStatus(status).phrase}: {message}\n".encode()
     lines = b"content-type: text/plain; charset=utf-8\r\n"
     if status == _UPGRADE_REQUIRED:
         lines += b"upgrade: websocket\r\nsec-websocket-version: 13\r\n"

@@ -1,4 +1,4 @@
-"""The record formats between a node and a web application: requests one way, responses the other.
+"""The format of the messages (records) that carry requests to a web application, and responses back.
 
 The node parses HTTP, and the application receives the fields of an ASGI scope. Requests are multiplexed, each
 under a number that the node assigns.

@@ -118,7 +118,7 @@ class _ComponentMerger:
         self.out: list[Buffer] = []
         self.merged: dict[int, int] = {}  # parts, by instance
         self.exports: dict[str, Item] = {}
-        self.one = -1  # the instance of the new module
+        self.merged_instance = -1  # the instance of the new module
         self.functions: dict[int, int] = {}  # new indices, by old ones
         self.others: dict[tuple[int, int], int] = {}  # the same for tables and memories
         self.instances: dict[int, int] = {}
@@ -264,7 +264,7 @@ class _ComponentMerger:
         number, self.modules = self.modules, self.modules + 1
         bundle = self.instances[_BUNDLE] = len(self.instances)
         self.out += section(CORE_INSTANCE, b"\1\1" + leb(len(given)) + b"".join(given))
-        self.one = self.instances[_MERGED_INSTANCE] = bundle + 1
+        self.merged_instance = self.instances[_MERGED_INSTANCE] = bundle + 1
         self.out += section(CORE_INSTANCE, b"\1\0" + leb(number) + b"\1\0\x12" + leb(bundle))
 
     # --- rewritten definitions, each after its dependencies
@@ -317,9 +317,9 @@ class _ComponentMerger:
         if found is None or isinstance(found, Lowered):
             raise UnmergeableError("a core definition is not exported by any instance")
         if found.instance in self.merged:
-            if self.one < 0:
+            if self.merged_instance < 0:
                 raise UnmergeableError("an export of the merged module is used before it is instantiated")
-            instance, name = self.one, f"{sort}:{index}"
+            instance, name = self.merged_instance, f"{sort}:{index}"
         else:
             instance, name = self._instance(found.instance), found.name
         self.out += section(ALIAS, b"\1\0" + bytes([sort]) + b"\1" + leb(instance) + name_bytes(name))

@@ -114,13 +114,13 @@ class _FastVariant:
         """Whether bytes are passed as text."""
         return not isinstance(self.gives, int)
 
-    def declare(self, types: _Types, was: int) -> bool:
+    def declare(self, types: _Types, original_type: int) -> bool:
         """Add the fast function to the type of its instance.
 
         Return False if the original function has an unexpected type.
         """
         instance = types.instance
-        kind, parameters, result = instance.types[was]
+        kind, parameters, result = instance.types[original_type]
         if kind != "function" or len(parameters) != 1 + len(self.takes):
             return False
         taken = [("self", _reference(parameters[0][1]))]
@@ -217,7 +217,7 @@ FAST_VARIANTS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class _Call:
-    """One call to rewrite: the shim table slot that holds the core function `old`, and its fast variant."""
+    """A call to rewrite: the shim table slot that holds the core function `old`, and its fast variant."""
 
     table: int
     slot: int
@@ -314,8 +314,8 @@ class _ComponentRewriter:
                 return False
             types = self.types[call.instance] = _Types(kind)
         name = next(name for (_, name), form in FAST_VARIANTS.items() if form is call.form)
-        was = types.instance.functions.get(name)
-        return was is not None and call.form.declare(types, was)
+        original_type = types.instance.functions.get(name)
+        return original_type is not None and call.form.declare(types, original_type)
 
     def _instance_type(self, index: int) -> InstanceType | None:
         first = max((first for first in self.spaces.type_sections if first <= index), default=None)

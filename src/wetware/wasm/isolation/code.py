@@ -35,7 +35,7 @@ MAX_OPEN_PROGRAMS: Final = 64
 
 
 class WorkerCode:
-    """One program's native code for workers.
+    """A program's native code, compiled for isolated worker processes.
 
     Args:
         file: The file with the code.
@@ -80,7 +80,7 @@ class WorkerCodes:
     def __init__(self, compiler: Compiler, bytecode: BytecodeCache) -> None:
         self._compiler = compiler
         self._bytecode = bytecode
-        self._made: OrderedDict[Cid, WorkerCode] = OrderedDict()
+        self._code_by_cid: OrderedDict[Cid, WorkerCode] = OrderedDict()
         self._compilations: dict[Cid, asyncio.Future[WorkerCode]] = {}
         self._background_compilations: dict[Cid, asyncio.Task[None]] = {}
 
@@ -94,9 +94,9 @@ class WorkerCodes:
         state: State | None = getattr(program, "state", None)  # set on a `ResumedProgram`
         if state is not None:
             return _code_for_snapshot(await self.of(state.program), state)
-        made = self._made.get(program.cid)
+        made = self._code_by_cid.get(program.cid)
         if made is not None:
-            self._made.move_to_end(program.cid)
+            self._code_by_cid.move_to_end(program.cid)
             return made
         making = self._compilations.get(program.cid)
         if making is None:
@@ -106,9 +106,9 @@ class WorkerCodes:
 
     async def _make(self, program: Program) -> WorkerCode:
         made = await (self._core(program) if isinstance(program, CoreProgram) else self._component(program))
-        self._made[program.cid] = made
-        while len(self._made) > MAX_OPEN_PROGRAMS:
-            self._made.popitem(last=False)
+        self._code_by_cid[program.cid] = made
+        while len(self._code_by_cid) > MAX_OPEN_PROGRAMS:
+            self._code_by_cid.popitem(last=False)
         return made
 
     async def _core(self, program: CoreProgram) -> WorkerCode:
@@ -186,7 +186,7 @@ class WorkerCodes:
                             await self._compiler.cache_worker_code(
                                 runner.parts.modules[name], module, core=True
                             )
-                self._made.clear()
+                self._code_by_cid.clear()
             except WetwareError as error:
                 _log.warning("isolated Python programs run on the node's code, which is slower: %s", error)
 
@@ -201,7 +201,7 @@ class WorkerCodes:
         for future in making:
             future.cancel()
         await asyncio.gather(*making, return_exceptions=True)
-        self._made.clear()
+        self._code_by_cid.clear()
 
 
 def _code_for_snapshot(code: WorkerCode, state: State) -> WorkerCode:

@@ -114,7 +114,7 @@ class Worker:
 
 
 class IsolatedGuest:
-    """One isolated guest, from its spawn to its exit. Use it only from the event loop.
+    """The node's handle for a guest that runs in a worker. Use it only from the event loop.
 
     Args:
         program: The program to run.

@@ -1,4 +1,4 @@
-"""A worker's second thread, which checks on a computing guest every few milliseconds.
+"""A worker's watchdog thread, which flushes a busy guest's output and delivers interrupts to the guest.
 
 In a node, this work happens at the end of each time slice. A worker's guest has no slices, so its own thread
 never gets the chance.
@@ -48,7 +48,7 @@ class GuestWatch:
         self.lock = threading.Lock()
         self._watched: Pollable | None = None
         self._wakeup = threading.Event()
-        self._never = threading.Event()  # never set: a sleep that uses only permitted system calls
+        self._never_set = threading.Event()  # never set: a sleep that uses only permitted system calls
         threading.Thread(target=self._run, name="ww-watch", daemon=True).start()
 
     def start_watching(self, watched: Pollable) -> None:
@@ -63,12 +63,12 @@ class GuestWatch:
             assert watched is not None
             idle = 0
             while idle < MAX_IDLE_TICKS:
-                self._never.wait(TICK_SECONDS)
+                self._never_set.wait(TICK_SECONDS)
                 idle = 0 if watched.poll_output() else idle + 1
             self._wakeup.clear()
             for _ in range(3):  # the guest may be about to write, or to compute
                 watched.poll_output(last=True)
-                self._never.wait(TICK_SECONDS)
+                self._never_set.wait(TICK_SECONDS)
 
 
 class SliceTimer:
@@ -119,14 +119,14 @@ class SignalInterrupter(SliceTimer):
     whether the data is an interrupt request (`guest/interruption.py`).
 
     Args:
-        news: The descriptor that becomes readable when the node sends data.
+        stdin_descriptor: The descriptor that becomes readable when the node sends data.
     """
 
-    def __init__(self, fiber: Fiber, watch: GuestWatch, news: int) -> None:
+    def __init__(self, fiber: Fiber, watch: GuestWatch, stdin_descriptor: int) -> None:
         super().__init__(fiber, watch)
         self._stdin_ready = False
         self._poller = select.poll()
-        self._poller.register(news, select.POLLIN)
+        self._poller.register(stdin_descriptor, select.POLLIN)
 
     def begin(self) -> None:
         """Record that the guest has started computing. The guest is signalled while stdin has unread data."""

@@ -120,7 +120,7 @@ class MessageParser:
 
 @dataclass(frozen=True, slots=True)
 class Stream:
-    """One of a guest's standard streams.
+    """Describes a guest's stdin, stdout or stderr to its worker.
 
     Attributes:
         kind: "node" if the node relays the stream, "bytes" for fixed content, "file" for an open file that is

@@ -34,7 +34,7 @@ def socket_of(descriptor: int) -> socket.socket:
 
 
 class _ConnectionAttempt:
-    """One connection attempt. Implements `wasi2.network.Connecting`."""
+    """A pending attempt to open a connection through the node. Implements `wasi2.network.Connecting`."""
 
     __slots__ = ("_hang_up", "channel", "problem")
 
@@ -58,25 +58,25 @@ class NodeNetwork:
 
     Args:
         link: The link to the node.
-        carry: Wraps a socket in a channel, whose bytes the worker then relays.
+        make_channel: Wraps a socket in a channel, whose bytes the worker then relays.
     """
 
-    def __init__(self, link: Link, carry: Callable[[socket.socket], Channel]) -> None:
+    def __init__(self, link: Link, make_channel: Callable[[socket.socket], Channel]) -> None:
         self._link = link
-        self._carry = carry
+        self._make_channel = make_channel
         self._connecting: dict[int, _ConnectionAttempt] = {}
         self._count = 0
-        self._found: list[list[str]] = []  # the response, once it has arrived
-        self.news = False
+        self._lookup_responses: list[list[str]] = []  # the response, once it has arrived
+        self.has_activity = False
 
     def lookup(self, name: str) -> list[str]:
         """Resolve a name. This blocks the thread, as the guest is waiting anyway."""
-        self._found.clear()
+        self._lookup_responses.clear()
         self._send_request(messages.LOOKUP, name.encode(errors="replace"))
-        while not self._found:
+        while not self._lookup_responses:
             select.select([self._link], [], [])
             self._link.receive()
-        return self._found.pop()
+        return self._lookup_responses.pop()
 
     def connect(self, address: str, port: int) -> _ConnectionAttempt:
         self._count += 1
@@ -87,8 +87,8 @@ class NodeNetwork:
         return connecting
 
     def take_activity(self, _waker: Waker) -> bool:
-        news, self.news = self.news, False
-        return news
+        has_activity, self.has_activity = self.has_activity, False
+        return has_activity
 
     def _send_request(self, kind: int, content: bytes) -> None:
         self._link.drain()
@@ -98,10 +98,10 @@ class NodeNetwork:
     def on_response(self, kind: int, content: bytes, files: list[int]) -> None:
         """Handle a response from the node."""
         if kind == messages.ADDRESSES:
-            self._found.append(json.loads(content))
+            self._lookup_responses.append(json.loads(content))
             return
-        self.news = True
+        self.has_activity = True
         connecting = self._connecting.pop(U32.unpack_from(content)[0])
         connecting.problem = content[U32.size :].decode()
         if not connecting.problem:
-            connecting.channel = self._carry(socket_of(files.pop(0)))
+            connecting.channel = self._make_channel(socket_of(files.pop(0)))

@@ -1,4 +1,4 @@
-"""Recipes by which workers rebuild programs from native code, one for each kind of program.
+"""Recipes: the information that a worker needs to rebuild each kind of program from its native code.
 
 Invariants:
 

@@ -1,4 +1,4 @@
-"""The records in which the fork server reports workers to its node."""
+"""The format of the messages in which the fork server reports new and exited workers to its node."""
 
 from __future__ import annotations
 

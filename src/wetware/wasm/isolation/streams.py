@@ -41,9 +41,9 @@ class Link:
         stdin: The stdin that comes through the node; None if the worker has it locally.
         code: The node's compiled code for Python modules.
         network: The guest's network, if it has one.
-        rest: The receiver of the file to which the guest's snapshot is written.
+        on_snapshot_file: The receiver of the file to which the guest's snapshot is written.
         waiting: The guest to wake once all bytes are sent, if its message was not accepted.
-        asking: The guest to wake when messages arrive, if it is waiting for a response.
+        response_waiter: The guest to wake when messages arrive, if it is waiting for a response.
     """
 
     def __init__(self, connection: socket.socket) -> None:
@@ -56,10 +56,10 @@ class Link:
         self.stdin: NodeInput | None = None
         self.code = NodeCode(self)
         self.network: NodeNetwork | None = None
-        self.rest: Callable[[int], object] = os.close
+        self.on_snapshot_file: Callable[[int], object] = os.close
         self._files: list[int] = []
         self.waiting: Waker | None = None
-        self.asking: Waker | None = None
+        self.response_waiter: Waker | None = None
 
     def fileno(self) -> int:
         return self._socket.fileno()
@@ -123,83 +123,83 @@ class Link:
             elif kind == messages.MODULE:
                 self.code.on_response(content)
             elif kind == messages.SNAPSHOT_REQUEST:
-                self.rest(self._files.pop(0))
+                self.on_snapshot_file(self._files.pop(0))
             elif kind in {messages.ADDRESSES, messages.CONNECTED}:
                 if self.network is not None:
                     self.network.on_response(kind, content, self._files)
             elif self.stdin is not None:
                 self.stdin.on_response(kind, content)
-        asking, self.asking = self.asking, None
-        if asking is not None:
-            asking.wake()
+        response_waiter, self.response_waiter = self.response_waiter, None
+        if response_waiter is not None:
+            response_waiter.wake()
         return True
 
 
 class NodeCode:
     """Fetches the compiled code of a Python program's modules from the node."""
 
-    __slots__ = ("_answer", "_asked", "_link")
+    __slots__ = ("_link", "_requested", "_response")
 
     def __init__(self, link: Link) -> None:
         self._link = link
-        self._asked = False
-        self._answer: bytes | None = None
+        self._requested = False
+        self._response: bytes | None = None
 
     def on_response(self, content: bytes) -> None:
         """Handle the node's response."""
-        self._answer = content
+        self._response = content
 
     def take(self, waker: Waker, path: str) -> bytes | None:
         """See `ModuleCode.take`. A guest requests one module at a time."""
-        answer, self._answer = self._answer, None
+        answer, self._response = self._response, None
         if answer is not None:
-            self._asked = False
+            self._requested = False
         else:
-            self._link.asking = waker
-            if not self._asked:
-                self._asked = self._link.send(messages.CODE, path.encode(errors="replace"), waker)
+            self._link.response_waiter = waker
+            if not self._requested:
+                self._requested = self._link.send(messages.CODE, path.encode(errors="replace"), waker)
         return answer
 
 
 class NodeInput:
     """A guest's stdin, relayed by the node."""
 
-    __slots__ = ("_answer", "_asked", "_available", "_link", "filetype")
+    __slots__ = ("_available", "_link", "_requested", "_response", "filetype")
 
     def __init__(self, link: Link, filetype: int) -> None:
         self._link = link
-        self._asked = 0
-        self._answer: memoryview | None = None
+        self._requested = 0
+        self._response: memoryview | None = None
         self._available: int | None = None
         self.filetype = filetype
 
     def on_response(self, kind: int, content: bytes) -> None:
         """Handle the node's response."""
-        self._asked = 0
+        self._requested = 0
         if kind == messages.INPUT:
-            self._answer = memoryview(content)
+            self._response = memoryview(content)
         else:
             self._available = U32.unpack(content)[0]
 
     def _request(self, waker: Waker, kind: int, content: bytes = b"") -> None:
-        self._link.asking = waker
-        if not self._asked:
-            self._asked = kind  # set first, because `send` may already receive the response
+        self._link.response_waiter = waker
+        if not self._requested:
+            self._requested = kind  # set first, because `send` may already receive the response
             if not self._link.send(kind, content, waker):
-                self._asked = 0
+                self._requested = 0
 
     def read(self, waker: Waker, limit: int) -> bytes | None:
-        answer = self._answer
+        answer = self._response
         if answer is None:
             self._request(waker, messages.READ, U32.pack(limit))
             return None
         self._available = None
-        self._answer = answer[limit:] or None  # the node may have read ahead
+        self._response = answer[limit:] or None  # the node may have read ahead
         return bytes(answer[:limit])
 
     def available(self, waker: Waker) -> int | None:
-        if self._answer is not None:
-            return len(self._answer)
+        if self._response is not None:
+            return len(self._response)
         if self._available is None:
             self._request(waker, messages.POLL_INPUT)
         return self._available

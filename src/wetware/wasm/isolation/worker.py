@@ -63,7 +63,7 @@ class SingleFiberScheduler:
         self._link = link
         self._wake_at: int | None = None
         self._woken = False
-        self._held = 0
+        self._reported_memory_bytes = 0
         self._relays: list[_ChannelSocket] = []
         self._network: NodeNetwork | None = None
         self.slices: SliceTimer | None = None
@@ -122,7 +122,7 @@ class SingleFiberScheduler:
             if carrier.pump():
                 came = True
                 if self._network is not None:
-                    self._network.news = True
+                    self._network.has_activity = True
             if carrier.is_finished:
                 self._relays.remove(carrier)
                 carrier.close()
@@ -142,8 +142,8 @@ class SingleFiberScheduler:
                     outcome, fiber.reason = ENDED, fiber.over
                 if outcome == BLOCKED:
                     fiber.flush_output()
-                    if (held := fiber.private_memory_bytes()) != self._held:
-                        self._held = held
+                    if (held := fiber.private_memory_bytes()) != self._reported_memory_bytes:
+                        self._reported_memory_bytes = held
                         self._link.send(messages.MEMORY_SIZE, U64.pack(held))
                     if not self._woken:  # otherwise the event has already arrived, and waiting could hang
                         self._wait()
@@ -337,7 +337,7 @@ def run(engines: Engines, connection: socket.socket, task: Task, files: list[int
     used = {"memory": 0, "output": 0}
     try:
         fiber = _fiber(engines, scheduler, link, task, files)
-        link.rest = partial(_capture_when_idle, fiber, link)
+        link.on_snapshot_file = partial(_capture_when_idle, fiber, link)
         fiber.program.precompile_helpers(fiber)  # after confinement, new code cannot become executable
         confine(task, lambda: _watch(fiber, scheduler, link))
     except (LocalError, OSError) as error:

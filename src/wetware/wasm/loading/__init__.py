@@ -1,1 +1,1 @@
-"""From bytes to a compiled program: identifiers, inspection, compilation, caches."""
+"""Turns bytes into a compiled program: content identifiers, inspection, compilation and caches."""

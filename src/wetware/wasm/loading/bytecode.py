@@ -56,18 +56,18 @@ class BytecodeCache:
         self._bytes = 0
         self._pinned_bytes = 0
 
-    def put(self, bytecode: bytes, *, claimed: Cid | None = None, pin: bool = False) -> Cid:
+    def put(self, bytecode: bytes, *, expected: Cid | None = None, pin: bool = False) -> Cid:
         """Store a program and return its CID. With `pin`, also pin it atomically.
 
         Raises:
-            CidMismatchError: `claimed` is not the CID of these bytes. Nothing was stored.
+            CidMismatchError: `expected` is not the CID of these bytes. Nothing was stored.
             LimitError: The program would not fit even after evicting all unpinned programs. Nothing was
                 evicted.
         """
         bytecode = bytes(bytecode)
         cid = Cid.of(bytecode)
-        if claimed is not None and claimed != cid:
-            raise CidMismatchError(f"the bytes have CID {cid}, but {claimed} was expected; fetch them again")
+        if expected is not None and expected != cid:
+            raise CidMismatchError(f"the bytes have CID {cid}, but {expected} was expected; fetch them again")
         with self._lock:
             if cid not in self._idle and cid not in self._pinned:
                 self._evict_for(len(bytecode))
@@ -146,7 +146,7 @@ class BytecodeCache:
             )
         if len(self._pinned) >= self.max_count:
             raise LimitError(
-                f"no room for another program: running processes hold all {self.max_count} slots of the "
+                f"cannot cache another program: running processes hold all {self.max_count} slots of the "
                 "bytecode cache; raise the limit or end some processes",
                 limit="bytecode-count",
                 used=len(self._pinned) + 1,

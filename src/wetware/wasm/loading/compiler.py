@@ -75,7 +75,7 @@ class Compiler:
         seconds: The timeout for programs from guests and peers; the default comes from `UNTRUSTED_LIMITS`.
         memory_bytes: The memory limit for compiling such programs; the default comes from `UNTRUSTED_LIMITS`.
         own_seconds: The timeout for all other programs; the default comes from `TRUSTED_LIMITS`.
-        unhurried: Whether this is background work that no program waits for.
+        background: Whether this is background work that no program waits for.
     """
 
     def __init__(
@@ -86,21 +86,21 @@ class Compiler:
         seconds: float | None = None,
         memory_bytes: int | None = None,
         own_seconds: float | None = None,
-        unhurried: bool = False,
+        background: bool = False,
     ) -> None:
-        self._unhurried = unhurried
+        self._background = background
         self._own_seconds = own_seconds
         self._engine = engine
         self.cache = cache
-        self._foreign_limits = seconds, memory_bytes
+        self._untrusted_limits = seconds, memory_bytes
         self._processes: CompileProcesses | None = None
 
-    def for_interpreters(self, engine: Engine, *, unhurried: bool = False) -> Compiler:
+    def for_interpreters(self, engine: Engine, *, background: bool = False) -> Compiler:
         """Return a compiler for Python interpreters.
 
         That compiler ignores the timeout for ordinary programs.
         """
-        seconds, memory_bytes = self._foreign_limits
+        seconds, memory_bytes = self._untrusted_limits
         longest = max(INTERPRETER_TIMEOUT_SECONDS, seconds or 0.0, self._own_seconds or 0.0)
         return Compiler(
             engine,
@@ -108,7 +108,7 @@ class Compiler:
             seconds=seconds,
             memory_bytes=memory_bytes,
             own_seconds=longest,
-            unhurried=unhurried,
+            background=background,
         )
 
     async def compile(self, cid: Cid, source: bytes, info: ModuleInfo) -> Module:
@@ -176,7 +176,7 @@ class Compiler:
         """Compile for workers at idle priority, and cache the code."""
         (
             await self._load_or_compile(
-                cid, source, _open_binary, None, core=core, worker=True, unhurried=True
+                cid, source, _open_binary, None, core=core, worker=True, background=True
             )
         ).close()
 
@@ -232,7 +232,7 @@ class Compiler:
         core: bool = False,
         worker: bool = False,
         code_bytes: int = 0,
-        unhurried: bool = False,
+        background: bool = False,
     ) -> _Code:
         key = self._key(cid, core=core, worker=worker)
         if self.cache is not None:
@@ -246,7 +246,7 @@ class Compiler:
             return await _in_thread(self._compile_in_process, key, here)
         from wetware.wasm.loading.compiling import BACKGROUND_LIMITS
 
-        allowance = BACKGROUND_LIMITS if unhurried or self._unhurried else None
+        allowance = BACKGROUND_LIMITS if background or self._background else None
         return await self._compile_in_child(
             key, source, load, allowance, worker=worker, code_bytes=code_bytes
         )
@@ -277,7 +277,7 @@ class Compiler:
         with scratch_path() as scratch:
             if allowance is None:
                 allowance = (
-                    untrusted_limits(*self._foreign_limits)
+                    untrusted_limits(*self._untrusted_limits)
                     if from_elsewhere.get()
                     else trusted_limits(self._own_seconds)
                 )

@@ -10,9 +10,9 @@ Invariants:
 4. After a module of ordinary size, a child waits `IDLE_SECONDS` for another, because starting one takes
    longer than most compilations.
 5. Programs of the node's user compile at normal priority, and those from guests and peers at idle priority
-   (`CompileLimits.yields`).
-6. Each allowance runs at most `CompileLimits.at_once` compilations. Others queue, and their deadline starts
-   with their turn. So guests' programs delay only other guests.
+   (`CompileLimits.low_priority`).
+6. At most `CompileLimits.concurrency` compilations with the same limits run at a time. Others queue, and
+   their deadline starts with their turn. So guests' programs delay only other guests.
 """
 
 from __future__ import annotations
@@ -81,15 +81,15 @@ class CompileLimits:
         seconds: The wall-clock timeout.
         memory_bytes: The child's address space limit; 0 for none. Not enforced on Windows.
         cpu_seconds: The CPU time limit over all the child's threads; 0 for none. Not enforced on Windows.
-        at_once: The maximum number of concurrent compilations.
-        yields: Whether to run at idle priority.
+        concurrency: The maximum number of concurrent compilations.
+        low_priority: Whether to run at idle priority.
     """
 
     seconds: float = 3600.0
     memory_bytes: int = 6 * 1024 * 1024 * 1024
     cpu_seconds: int = 0
-    at_once: int = 2
-    yields: bool = False
+    concurrency: int = 2
+    low_priority: bool = False
 
 
 TRUSTED_LIMITS: Final = CompileLimits(cpu_seconds=600)
@@ -98,10 +98,10 @@ TRUSTED_LIMITS: Final = CompileLimits(cpu_seconds=600)
 They allow more than six times the CPU time and twice the memory that the largest known program needs (99 MB:
 92 s, 2.2 GB). The wall-clock timeout is very long, because compilation is slow on a busy machine.
 """
-BACKGROUND_LIMITS: Final = replace(TRUSTED_LIMITS, at_once=1, yields=True)
+BACKGROUND_LIMITS: Final = replace(TRUSTED_LIMITS, concurrency=1, low_priority=True)
 """The limits for background recompilation of programs that already run."""
 UNTRUSTED_LIMITS: Final = CompileLimits(
-    seconds=60.0, memory_bytes=2 * 1024 * 1024 * 1024, cpu_seconds=120, at_once=1, yields=True
+    seconds=60.0, memory_bytes=2 * 1024 * 1024 * 1024, cpu_seconds=120, concurrency=1, low_priority=True
 )
 """The default limits for programs that guests and peers send."""
 
@@ -175,8 +175,8 @@ class CompileProcesses:
             CompileLimitError: A limit was reached: "compile-seconds", "compile-memory" or "compile-cpu".
             BrokenError: The child could not start, or exited without a reply.
         """
-        async with self._semaphores.setdefault(allowance, asyncio.Semaphore(allowance.at_once)):
-            child = await self._take(yields=allowance.yields)
+        async with self._semaphores.setdefault(allowance, asyncio.Semaphore(allowance.concurrency)):
+            child = await self._take(low_priority=allowance.low_priority)
             if code_bytes:
                 self._estimated_seconds[child] = code_bytes * _SECONDS_PER_BYTE
             try:
@@ -193,7 +193,7 @@ class CompileProcesses:
                 else:
                     await uninterrupted(child.end())
 
-    async def _take(self, *, yields: bool) -> _Child:
+    async def _take(self, *, low_priority: bool) -> _Child:
         if self._closed:
             raise ClosedError("cannot compile: this node is closed")
         await self._reap()
@@ -201,11 +201,11 @@ class CompileProcesses:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
         if child is not None:
-            if child.is_alive and child.yields == yields:
+            if child.is_alive and child.low_priority == low_priority:
                 return child
             await uninterrupted(child.end())
         # Cancelling halfway through the start would leak a process.
-        return await uninterrupted(_Child.start(yields=yields), self._kill_child)
+        return await uninterrupted(_Child.start(low_priority=low_priority), self._kill_child)
 
     def _keep(self, child: _Child) -> None:
         self._idle = child
@@ -237,22 +237,23 @@ class CompileProcesses:
 
 
 class _Child:
-    """One compiler process.
+    """A child process that runs the compiler.
 
     Attributes:
         usable: Whether the child is waiting for another request.
-        yields: See `CompileLimits.yields`. A process's priority cannot be raised again once it is lowered.
+        low_priority: See `CompileLimits.low_priority`. A process's priority cannot be raised again once it is
+            lowered.
     """
 
-    def __init__(self, process: asyncio.subprocess.Process, errors: IO[bytes], *, yields: bool) -> None:
+    def __init__(self, process: asyncio.subprocess.Process, errors: IO[bytes], *, low_priority: bool) -> None:
         self._process = process
         self._errors = errors
         self.usable = False
-        self.yields = yields
+        self.low_priority = low_priority
         self._used_before = 0.0
 
     @classmethod
-    async def start(cls, *, yields: bool) -> _Child:
+    async def start(cls, *, low_priority: bool) -> _Child:
         check_installation()
         environment = {**os.environ, "PYTHONPATH": os.pathsep.join(path for path in sys.path if path)}
         with contextlib.ExitStack() as cleanup:
@@ -265,7 +266,7 @@ class _Child:
                         "-P",
                         "-m",
                         "wetware.wasm.loading.compile_child",
-                        *([LOW_PRIORITY_ARGUMENT] * yields),
+                        *([LOW_PRIORITY_ARGUMENT] * low_priority),
                     ),
                     stdin=asyncio.subprocess.PIPE,
                     stdout=asyncio.subprocess.PIPE,
@@ -276,7 +277,7 @@ class _Child:
             except OSError as error:
                 raise BrokenError(f"cannot start the compiler process: {error.strerror or error}") from None
             cleanup.pop_all()
-        return cls(process, errors, yields=yields)
+        return cls(process, errors, low_priority=low_priority)
 
     @property
     def is_alive(self) -> bool:
@@ -302,7 +303,7 @@ class _Child:
                 replied, code, message = await self._request(bytecode, output, allowance, compiler)
         except TimeoutError:
             raise CompileLimitError(
-                f"compiling it took longer than {allowance.seconds:g} seconds; raise the limit "
+                f"compiling the program took longer than {allowance.seconds:g} seconds; raise the limit "
                 "(--compile-time), or strip the program",
                 limit="compile-seconds",
                 used=allowance.seconds,
@@ -359,7 +360,7 @@ def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
     """Return the error for a child that failed its request, or died before replying."""
     if code == -getattr(signal, "SIGXCPU", 0) and allowance.cpu_seconds:
         return CompileLimitError(
-            f"compiling it took more than {allowance.cpu_seconds} seconds of CPU; "
+            f"compiling the program took more than {allowance.cpu_seconds} seconds of CPU; "
             "raise the limit (--compile-time), or strip the program",
             limit="compile-cpu",
             used=allowance.cpu_seconds,
@@ -368,7 +369,7 @@ def _failure(code: int, message: str, allowance: CompileLimits) -> WetwareError:
     # The compiler aborts if an allocation fails, and the kernel kills a process that uses too much memory.
     if code in {OUT_OF_MEMORY, -getattr(signal, "SIGKILL", 0)} or "memory allocation" in message:
         return CompileLimitError(
-            f"compiling it took more than {allowance.memory_bytes} bytes of memory; "
+            f"compiling the program took more than {allowance.memory_bytes} bytes of memory; "
             "raise the limit, or strip the program",
             limit="compile-memory",
             used=allowance.memory_bytes,

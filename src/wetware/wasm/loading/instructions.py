@@ -43,7 +43,7 @@ class UnknownInstructionError(LocalError):
 
 
 class Growth(NamedTuple):
-    """One `memory.grow` or `table.grow`: its position, and the index of the memory or table."""
+    """A `memory.grow` or `table.grow` instruction: its position, and the index of the memory or table."""
 
     start: int
     end: int
@@ -54,7 +54,7 @@ class Growth(NamedTuple):
 # The operand patterns. A number is LEB128: 7 bits per byte, at most 10 bytes for 64 bits.
 _CONTINUATION_BYTES = rb"[\x80-\xff]{0,8}[\x00-\x7f]"
 _NUMBER = rb"[\x80-\xff]{0,9}[\x00-\x7f]"
-_NOTHING = rb""
+_NO_OPERANDS = rb""
 _TWO_NUMBERS_PATTERN = _NUMBER * 2
 _TYPE = rb"(?:[\x63\x64]" + _NUMBER + rb"|[\x00-\x62\x65-\x7f]|[\x80-\xff]" + _CONTINUATION_BYTES + rb")"
 # Bit 6 of the alignment says that the number of a memory follows it; the offset comes last.
@@ -73,7 +73,10 @@ _CAST_PATTERN = _BYTE_PATTERNS[1] + _NUMBER * 3
 # The most frequent first.
 _PLAIN_OPCODES: list[tuple[bytes, Iterable[int]]] = [
     (_NUMBER, [*range(0x20, 0x27), 0x41, 0x42, 0x10, 0x0C, 0x0D]),  # variables, constants, call, branches
-    (_NOTHING, [*range(0x45, 0xC5), 0x0B, 0x1A, 0x1B, 0x0F, 0x05, 0x00, 0x01, 0x0A, 0x19, 0xD1, 0xD3, 0xD4]),
+    (
+        _NO_OPERANDS,
+        [*range(0x45, 0xC5), 0x0B, 0x1A, 0x1B, 0x0F, 0x05, 0x00, 0x01, 0x0A, 0x19, 0xD1, 0xD3, 0xD4],
+    ),
     (_MEMORY, range(0x28, 0x3F)),
     (_TYPE, [0x02, 0x03, 0x04, 0x06]),  # block, loop, if, try
     (_TWO_NUMBERS_PATTERN, [0x11, 0x13]),  # call_indirect, return_call_indirect
@@ -86,16 +89,16 @@ _PREFIXED_OPCODES: dict[int, list[tuple[bytes, Iterable[int]]]] = {
         (_NUMBER, [0, 1, 6, 7, 11, 12, 13, 14, 16, 20, 21, 22, 23]),
         (_TWO_NUMBERS_PATTERN, [2, 3, 4, 5, 8, 9, 10, 17, 18, 19]),
         (_CAST_PATTERN, [24, 25]),
-        (_NOTHING, [15, 26, 27, 28, 29, 30]),
+        (_NO_OPERANDS, [15, 26, 27, 28, 29, 30]),
     ],
     0xFC: [  # saturating conversions, bulk memory and tables (15 is table.grow), wide arithmetic
-        (_NOTHING, [*range(8), 19, 20, 21, 22]),
+        (_NO_OPERANDS, [*range(8), 19, 20, 21, 22]),
         (_TWO_NUMBERS_PATTERN, [8, 10, 12, 14]),
         (_NUMBER, [9, 11, 13, 16, 17]),
     ],
     0xFD: [  # SIMD
         (_MEMORY, [*range(12), 92, 93]),
-        (_NOTHING, [14, *range(15, 21), *range(35, 84), *range(94, 276)]),
+        (_NO_OPERANDS, [14, *range(15, 21), *range(35, 84), *range(94, 276)]),
         (_BYTE_PATTERNS[16], [12, 13]),
         (_BYTE_PATTERNS[1], range(21, 35)),
         (_MEMORY + _BYTE_PATTERNS[1], range(84, 92)),
@@ -138,7 +141,7 @@ class _Patterns:
         # The bound keeps the matcher's own memory small.
         self.run = re.compile(b"(?:" + one + b"){0,500}", re.DOTALL)
         self.single = re.compile(b"(?:" + one + b")", re.DOTALL)
-        self.type_alone = re.compile(_TYPE, re.DOTALL)
+        self.type_operand = re.compile(_TYPE, re.DOTALL)
         self.operands = {
             (prefix, code): re.compile(operands, re.DOTALL)
             for prefix, shapes in _PREFIXED_OPCODES.items()
@@ -233,7 +236,7 @@ class GrowthFinder:
                 count = cursor.unsigned()
                 self._spend_steps(count)
                 for _ in range(count):
-                    _skip_operands(_patterns().type_alone, cursor)
+                    _skip_operands(_patterns().type_operand, cursor)
             case 0x1F:
                 self._try_table(cursor)
             case 0xFB | 0xFC | 0xFD | 0xFE:
@@ -242,7 +245,7 @@ class GrowthFinder:
                     target = cursor.unsigned()
                     return Growth(start, cursor.pos, table=True, target=target)
                 if (opcode, code) not in _patterns().operands:
-                    raise UnknownInstructionError(f"instruction 0x{opcode:02x} 0x{code:02x} is not known")
+                    raise UnknownInstructionError(f"unknown instruction 0x{opcode:02x} 0x{code:02x}")
                 _skip_operands(_patterns().operands[opcode, code], cursor)
             case _:
                 raise UnknownInstructionError(f"instruction 0x{opcode:02x} is unknown or truncated")
@@ -258,13 +261,13 @@ class GrowthFinder:
             cursor.unsigned()
 
     def _try_table(self, cursor: Cursor) -> None:
-        _skip_operands(_patterns().type_alone, cursor)
+        _skip_operands(_patterns().type_operand, cursor)
         count = cursor.unsigned()
         self._spend_steps(count)
         for _ in range(count):
             kind = cursor.byte()
             if kind > 3:
-                raise UnknownInstructionError(f"catch clause 0x{kind:02x} is not known")
+                raise UnknownInstructionError(f"unknown catch clause 0x{kind:02x}")
             if kind < 2:
                 cursor.unsigned()  # the tag
             cursor.unsigned()  # the label

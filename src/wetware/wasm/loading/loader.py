@@ -250,7 +250,7 @@ class Loader:
             raise NotRunnableError([error]) from None
         self._programs[cid] = program
         try:
-            self._bytecode.put(source, claimed=cid, pin=True)
+            self._bytecode.put(source, expected=cid, pin=True)
         except LimitError:  # the cache is full of running programs, so this one cannot be shared by CID
             program.keep(pinned=False)
         else:

@@ -88,7 +88,7 @@ class _Definition(NamedTuple):
 
 @dataclass(slots=True)
 class Part:
-    """One of the modules to merge.
+    """An input module of a merge, and its parsed sections.
 
     Attributes:
         data: The module's bytes.

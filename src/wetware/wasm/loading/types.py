@@ -132,7 +132,7 @@ def read_value_type(cursor: Cursor) -> str:
         return name
     if code in {0x63, 0x64}:
         return f"(ref {'null ' if code == 0x63 else ''}{_heap_type(cursor)})"
-    raise cursor.malformed_error(f"has a value type 0x{code:02x} that is not known")
+    raise cursor.malformed_error(f"has the unknown value type 0x{code:02x}")
 
 
 def read_function_type(cursor: Cursor) -> FuncType:
@@ -159,15 +159,13 @@ def read_memory_type(cursor: Cursor) -> MemoryType:
     """Read a memory's limits."""
     flags = cursor.byte()
     if flags > 0x0F:
-        raise cursor.malformed_error(f"has a memory with flags 0x{flags:02x} that are not known")
+        raise cursor.malformed_error(f"has a memory with the unknown flags 0x{flags:02x}")
     minimum, maximum = _limits(cursor, flags)
     page_size = PAGE_SIZE
     if flags & 8:
         exponent = cursor.unsigned()
         if exponent not in {0, 16}:
-            raise cursor.malformed_error(
-                f"has a memory with pages of 2^{exponent} bytes, and that page size is not known"
-            )
+            raise cursor.malformed_error(f"has a memory with the unsupported page size of 2^{exponent} bytes")
         page_size = 1 << exponent
     return MemoryType(minimum, maximum, bool(flags & 4), bool(flags & 2), page_size)
 
@@ -181,7 +179,7 @@ def read_table_type(cursor: Cursor) -> TableType:
     binary = bytes(cursor.data[start : cursor.pos])
     flags = cursor.byte()
     if flags & ~5:
-        raise cursor.malformed_error(f"has a table with flags 0x{flags:02x} that are not known")
+        raise cursor.malformed_error(f"has a table with the unknown flags 0x{flags:02x}")
     minimum, maximum = _limits(cursor, flags)
     return TableType(element, minimum, maximum, bool(flags & 4), binary)
 
@@ -206,7 +204,7 @@ def _heap_type(cursor: Cursor) -> str:
     if code >= 0:
         return str(code)
     if code not in _HEAP_TYPES:
-        raise cursor.malformed_error(f"has a heap type {code} that is not known")
+        raise cursor.malformed_error(f"has the unknown heap type {code}")
     return _HEAP_TYPES[code]
 
 
@@ -239,7 +237,7 @@ def _sub_type(cursor: Cursor) -> FuncType | None:
             for _ in range(count):
                 _field(cursor)
         case _:
-            raise cursor.malformed_error(f"has a type of the form 0x{form:02x}, which is not known")
+            raise cursor.malformed_error(f"has a type of the unknown form 0x{form:02x}")
     return None
 
 

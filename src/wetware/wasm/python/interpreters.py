@@ -54,13 +54,13 @@ class Interpreters:
     def __init__(self, engine: Engine, compiler: Compiler, replaced: Callable[[Runner], None]) -> None:
         def tools(*, command: bool) -> tuple[Compiler, ComponentLinkage]:
             other = engine.with_memories(ImageMemories(), command=command)
-            return compiler.for_interpreters(other, unhurried=command), ComponentLinkage(other, engine)
+            return compiler.for_interpreters(other, background=command), ComponentLinkage(other, engine)
 
         self._checked = tools(command=False)
         self._unchecked = tools(command=True) if engine.command and compiler.cache is not None else None
         self._replaced = replaced
-        self._common: asyncio.Future[Runner] | None = None
-        self._quickening: asyncio.Task[None] | None = None
+        self._standard_interpreter: asyncio.Future[Runner] | None = None
+        self._recompile_task: asyncio.Task[None] | None = None
         self._recompile_requested = asyncio.Event()
         self._snapshot_interpreters: OrderedDict[str, Runner] = OrderedDict()
 
@@ -73,14 +73,14 @@ class Interpreters:
         """Return the interpreter with these native modules. See `own_interpreter.obtain` for errors."""
         if libraries:
             return await linked_interpreter.obtain(*self._checked, libraries)
-        if self._common is None:
-            self._common = _start_trusted_task(self._obtain())
+        if self._standard_interpreter is None:
+            self._standard_interpreter = _start_trusted_task(self._obtain())
         try:
-            return await asyncio.shield(self._common)
+            return await asyncio.shield(self._standard_interpreter)
         except asyncio.CancelledError:  # only this caller gave up; the build continues
             raise
         except BaseException:
-            self._common = None  # the next caller tries again
+            self._standard_interpreter = None  # the next caller tries again
             raise
 
     async def _obtain(self) -> Runner:
@@ -91,7 +91,7 @@ class Interpreters:
             return found
         checked = await runner.obtain(*self._checked)
         if self._unchecked is not None:
-            self._quickening = _start_trusted_task(
+            self._recompile_task = _start_trusted_task(
                 self._recompile_without_bounds_checks(checked, *self._unchecked)
             )
         return checked
@@ -115,15 +115,15 @@ class Interpreters:
             return
         finally:
             timer.cancel()
-        self._common = asyncio.get_running_loop().create_future()
-        self._common.set_result(quick)
+        self._standard_interpreter = asyncio.get_running_loop().create_future()
+        self._standard_interpreter.set_result(quick)
         self._replaced(checked)
 
     async def finish_recompilation(self) -> None:
         """Start the deferred compilation of the faster interpreter now, and wait until it has finished."""
         self._recompile_requested.set()
-        if self._quickening is not None:
-            await asyncio.shield(self._quickening)
+        if self._recompile_task is not None:
+            await asyncio.shield(self._recompile_task)
 
     async def from_snapshot(self, name: str, component: OwnedFile, image: OwnedFile) -> Runner:
         """Return the interpreter that came with a snapshot. See `make_runner` for errors."""
@@ -139,7 +139,10 @@ class Interpreters:
 
     async def close(self) -> None:
         """Cancel pending builds, and close the compilers."""
-        for name in ("_common", "_quickening"):  # in this order: the first starts the second
+        for name in (
+            "_standard_interpreter",
+            "_recompile_task",
+        ):  # in this order: the first starts the second
             if (task := getattr(self, name)) is not None:
                 task.cancel()
                 await asyncio.gather(task, return_exceptions=True)
@@ -147,7 +150,7 @@ class Interpreters:
             if tools is not None:
                 await tools[0].close()
         self._snapshot_interpreters.clear()
-        self._common = self._quickening = None
+        self._standard_interpreter = self._recompile_task = None
 
 
 def _start_trusted_task(making: Coroutine[Any, Any, T]) -> asyncio.Task[T]:

@@ -131,7 +131,7 @@ class ModuleCode:
         self._work: asyncio.Task[None] | None = None
 
     # --- for the thread that polls a process ---
-    def take(self, asker: CodeRequester, path: str) -> bytes | None:
+    def take(self, requester: CodeRequester, path: str) -> bytes | None:
         """Return a module's compiled code, or b"" if the process must compile the module itself.
 
         Return None if the process must wait for the code.
@@ -146,9 +146,9 @@ class ModuleCode:
                 self._uncompiled_paths.discard(path)
                 return b""
             # `_waiting` belongs to the event loop's thread.
-            asker.call_on_loop(partial(self._request, asker, path))
+            requester.call_on_loop(partial(self._request, requester, path))
         elif path in self._costs:
-            asker.cpu_ns += self._costs.pop(path, 0)
+            requester.cpu_ns += self._costs.pop(path, 0)
         return code
 
     def _find(self, path: str) -> bytes | None:

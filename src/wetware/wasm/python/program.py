@@ -132,7 +132,7 @@ class PythonProgram(InstanceProgram):
     given_arguments = True
 
     __slots__ = (
-        *("_image", "_loaded", "_loads", "_own_files", "_preloaded", "_source", "_unnamed"),
+        *("_image", "_loaded", "_loads", "_own_files", "_preloaded", "_source", "_cid_text"),
         *("_by_name", "_to_load", "encoded", "modules", "reads_first", "runner"),
     )
 
@@ -158,7 +158,7 @@ class PythonProgram(InstanceProgram):
         self._loaded: _StartState | None = None
         self._preloaded: _StartState | None = None
         self._loads: dict[str, int] = {}
-        self._unnamed = str(cid)
+        self._cid_text = str(cid)
         # Bytes are passed as text with one character per byte (`guest.wit`).
         encoded = {name: content.decode("latin-1").encode() for name, content in files.items()}
         self.encoded = [(name.encode(), content) for name, content in encoded.items()]
@@ -215,7 +215,7 @@ class PythonProgram(InstanceProgram):
     def name_of(self, fiber: Caller) -> str:
         """Return the program's name in tracebacks: argument 0, unless that is the program's CID."""
         arguments = fiber.wasi.arguments if fiber.wasi is not None else []
-        return arguments[0] if arguments and arguments[0] != self._unnamed else MAIN
+        return arguments[0] if arguments and arguments[0] != self._cid_text else MAIN
 
     def interrupt(self, fiber: Caller, signal: int) -> Callable[[], None] | None:
         address = self._memory_of(fiber)

@@ -76,7 +76,7 @@ class _Capture:
 
 
 def capture_when_idle(fiber: Guest, callback: Callable[[IdleProcessCapture | Exception], object]) -> None:
-    """Capture a process's state once it has called `prepare-rest` and then become idle.
+    """Capture a process's state once it has prepared for a snapshot (`prepare-rest`) and become idle.
 
     `prepare-rest` is declared in `guest/runner/guest.wit`. The thread that runs the process calls `callback`.
     """

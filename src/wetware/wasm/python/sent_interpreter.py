@@ -1,4 +1,4 @@
-"""Interpreters that arrive with a snapshot, and are used only to resume snapshots.
+"""Loads the interpreter that is stored in a saved session. It is used only to resume saved sessions.
 
 An interpreter's memory depends on where and when it was built. A snapshot's pages fit only the exact
 interpreter that they came from, so that interpreter travels with them.

@@ -144,7 +144,7 @@ class Writer:
     __slots__ = (
         *("_buffer", "_end_delivered", "_ended", "_paused", "_lock", "_loop"),
         *("_notified", "_refusing", "_waiting"),
-        *("on_data", "on_end", "unclaimed"),
+        *("on_data", "on_end", "on_first_write"),
     )
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -159,7 +159,7 @@ class Writer:
         self._waiting: Waker | None = None
         self.on_data: Callable[[bytes], object] | None = None
         self.on_end: Callable[[], object] | None = None
-        self.unclaimed: Callable[[], None] | None = None
+        self.on_first_write: Callable[[], None] | None = None
 
     # --- the guest's side ---
     def write(self, waker: Waker, content: bytes) -> int | None:
@@ -224,14 +224,14 @@ class Writer:
                 return
             self._ended = True
             self._waiting = None
-            self.unclaimed = None  # the callback may keep the guest's capabilities alive
+            self.on_first_write = None  # the callback may keep the guest's capabilities alive
             notify = self._must_notify()
         if notify:
             _call_on_loop(self._loop, self._deliver)
 
     def _pending_callback(self) -> Callable[[], None] | None:
         """Return the callback that the loop must run for newly written bytes, if any. Requires the lock."""
-        claim, self.unclaimed = self.unclaimed, None
+        claim, self.on_first_write = self.on_first_write, None
         return self._deliver if self._must_notify() else claim
 
     def _must_notify(self) -> bool:
@@ -252,7 +252,7 @@ class Writer:
         with self._lock:
             written = bool(self._buffer)
             if not written and not self._ended:
-                self.unclaimed = claim
+                self.on_first_write = claim
         if written:
             self._loop.call_soon(claim)
 

@@ -158,14 +158,14 @@ class SharedOutput:
             if self._watching:
                 self._loop.remove_writer(self._descriptor)
                 self._watching = False
-                self.failed = TimeoutError(errno.ETIMEDOUT, "its reader was too slow")
+                self.failed = TimeoutError(errno.ETIMEDOUT, "the output's reader was too slow")
                 _log.warning("dropped %d bytes of output that were not read in time", self._queued)
             self._broken = OSError(errno.EPIPE, os.strerror(errno.EPIPE))
             self._sink.close()
 
 
 class LineOutput:
-    """One process's line-buffered stream into a shared output, with an optional filter.
+    """A line-buffered stream through which a process writes to a shared output, with an optional filter.
 
     Args:
         shared: The shared output.

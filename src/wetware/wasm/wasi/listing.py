@@ -49,13 +49,13 @@ class Listing:
         complete: Whether the directory's last entry is included.
     """
 
-    __slots__ = ("_complete", "_first", "_places", "_raw")
+    __slots__ = ("_complete", "_first", "_offset_by_cookie", "_raw")
 
     def __init__(self, cookie: int, raw: bytes, *, complete: bool) -> None:
         self._first = cookie
         self._raw = raw
         self._complete = complete
-        self._places = {cookie: 0}  # cookie -> offset, of entries that the guest may ask for next
+        self._offset_by_cookie = {cookie: 0}  # cookie -> offset, of entries that the guest may ask for next
 
     @property
     def size(self) -> int:
@@ -67,7 +67,7 @@ class Listing:
         A shorter result means that the directory has no more entries. Returns None if the listing does not
         contain all the requested entries.
         """
-        at = self._places.get(cookie)
+        at = self._offset_by_cookie.get(cookie)
         if at is None:
             known = ((following, end) for following, _, _, end in entries(self._raw))
             at = 0 if cookie == self._first else next((end for next_, end in known if next_ == cookie), None)
@@ -76,9 +76,9 @@ class Listing:
         chunk = self._raw[at : at + length]
         if len(chunk) < length and not self._complete:
             return None
-        self._places = {cookie: at}
+        self._offset_by_cookie = {cookie: at}
         for following, _, _, end in entries(chunk):
-            self._places[following] = at + end
+            self._offset_by_cookie[following] = at + end
         return chunk
 
 

@@ -1,4 +1,4 @@
-"""The nodes of file trees in memory (`file_tree.py`): files, folders, links and devices.
+"""The nodes of in-memory file trees (`file_tree.py`): files, folders, links and devices.
 
 Read-only nodes are made once, for all processes that see them.
 """

@@ -1,4 +1,4 @@
-"""The numbers by which the engine distinguishes resource types."""
+"""The numeric ids of the WASI resource types, such as streams and sockets."""
 
 from __future__ import annotations
 

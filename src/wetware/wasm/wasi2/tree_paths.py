@@ -1,4 +1,4 @@
-"""Paths in an in-memory file tree (`file_tree.py`): from a path to its node, and back."""
+"""Resolves a path in an in-memory file tree (`file_tree.py`) to its node, and finds the path of a node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lets an interpreter run on this node with an account's rights, while the node saves its session."""
+"""Runs a durable function's interpreter with its account's rights. The node itself saves its session."""
 
 from __future__ import annotations
 

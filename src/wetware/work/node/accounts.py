@@ -1,4 +1,4 @@
-"""The rights of accounts on this node, as durable work needs them."""
+"""Provides jobs, services and durable functions with their account's grants, records and secrets."""
 
 from __future__ import annotations
 

@@ -17,13 +17,19 @@ class CpuLoad:
     """Measures the CPU usage of this operating-system process, including its guests, between two samples."""
 
     def __init__(self) -> None:
-        self._at, self._used, self._idle = time.monotonic(), time.process_time(), False
+        self._sampled_at, self._cpu_seconds_at_sample, self._idle = (
+            time.monotonic(),
+            time.process_time(),
+            False,
+        )
 
     def is_idle(self) -> bool:
         """Return whether the latest sample showed spare CPU capacity."""
         now = time.monotonic()
-        if now - self._at >= SAMPLE_SECONDS:
+        if now - self._sampled_at >= SAMPLE_SECONDS:
             used = time.process_time()
-            self._idle = used - self._used < BUSY_SHARE * (now - self._at) * (os.cpu_count() or 1)
-            self._at, self._used = now, used
+            self._idle = used - self._cpu_seconds_at_sample < BUSY_SHARE * (now - self._sampled_at) * (
+                os.cpu_count() or 1
+            )
+            self._sampled_at, self._cpu_seconds_at_sample = now, used
         return self._idle

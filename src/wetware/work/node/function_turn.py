@@ -1,4 +1,4 @@
-"""One turn of a durable function: from its saved state to the next one, or to its result.
+"""Runs a durable function from its saved state until it is suspended again or returns (one "turn").
 
 `work/core/functions.py` defines what a turn commits.
 """
@@ -117,7 +117,7 @@ class Session(Interpreter):
 
 
 class FunctionTurn:
-    """One execution step (turn) of a durable function, from resuming until it is suspended or returns.
+    """An execution step (turn) of a durable function, from resuming until it is suspended or returns.
 
     Args:
         runner: the node's runner of functions.

@@ -39,7 +39,7 @@ class NamedObject(HostObject_Server):
         timeout: how long a call waits for a provider, in seconds.
     """
 
-    __slots__ = ("_made", "_make_idempotency_key", "_name", "_store", "_timeout")
+    __slots__ = ("_call_counts", "_make_idempotency_key", "_name", "_store", "_timeout")
 
     def __init__(
         self, store: Store, name: str, number: Callable[[str, bytes, int], str], timeout: float
@@ -48,13 +48,13 @@ class NamedObject(HostObject_Server):
         self._store = store
         self._name = name
         self._make_idempotency_key = number
-        self._made = Counter[tuple[str, bytes]]()
+        self._call_counts = Counter[tuple[str, bytes]]()
 
     async def call(self, *, method: str, arguments: Any, number: str, context: Any) -> Any:
         signature = method, blake2b(arguments, digest_size=16).digest()
-        number = self._make_idempotency_key(*signature, self._made[signature])
+        number = self._make_idempotency_key(*signature, self._call_counts[signature])
         if number:  # only functions count calls: a service's counter would grow without bound
-            self._made[signature] += 1
+            self._call_counts[signature] += 1
         found = await self._look_up()
         answer = await found.call(method=method, arguments=bytes(arguments), number=number)
         return {"result": bytes(answer.result), "raised": answer.raised, "message": answer.message}

@@ -1,4 +1,4 @@
-"""A node's part in rolling updates: it accepts successors, and rolls back an update that no node accepts.
+"""Rolling updates: a node accepts replacement replicas, and rolls back an update that no node accepts.
 
 Every node does this for every service that is being updated, even if it runs none of its replicas: a replica
 that cannot be placed has no holder that could give up.

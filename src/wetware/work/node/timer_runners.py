@@ -1,4 +1,4 @@
-"""Tasks that finish with their claim: a schedule adds its job, and an expired result is deleted."""
+"""Runs timer tasks, which add a scheduled job or delete an expired result as they are claimed."""
 
 from __future__ import annotations
 

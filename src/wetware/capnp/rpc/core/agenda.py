@@ -1,9 +1,9 @@
-"""The callback queue of a vat.
+"""The callback queue (the "agenda") of an RPC endpoint (a "vat").
 
 Invariants:
 
 1. Every delivery to a local object and every flush of a promise's queue goes through the vat's one agenda, in
-   FIFO order. That preserves E-order, and keeps long promise chains from recursing
+   FIFO order. That preserves the order of calls (E-order), and keeps long promise chains from recursing
    (`tests/capnp/test_core_promises.py`).
 2. A callback never runs inside the code that posted it.
 3. A destructor may post from any thread at any time: `deque.append` is atomic, and `wake` only schedules.

@@ -49,13 +49,13 @@ _OVERLOADED = 1
 
 
 class AnswerEntry:
-    """One incoming call.
+    """The state of an incoming call.
 
     Attributes:
         id: the question id.
         answer: the pending or settled results.
         returned: whether its `Return` was sent.
-        elsewhere: whether the caller asked this side to keep the results for another call
+        results_kept_here: whether the caller asked this side to keep the results for another call
             (`sendResultsTo.yourself`).
         taken: whether that other call has claimed the results.
         tail: the outgoing tail call from which the caller takes the results.
@@ -69,20 +69,20 @@ class AnswerEntry:
         "answer",
         "content",
         "descriptors",
-        "elsewhere",
         "id",
+        "results_kept_here",
         "returned",
         "size",
         "tail",
         "taken",
     )
 
-    def __init__(self, connection: Connection, number: int, size: int, elsewhere: bool) -> None:
+    def __init__(self, connection: Connection, number: int, size: int, results_kept_here: bool) -> None:
         self._connection = connection
         self.id = number
         self.answer: Answer | None = None
         self.returned = False
-        self.elsewhere = elsewhere
+        self.results_kept_here = results_kept_here
         self.taken = False
         self.tail: Question | None = None
         self.content: Content | None = None
@@ -97,7 +97,7 @@ class AnswerEntry:
         connection = self._connection
         if (
             self.returned
-            or self.elsewhere
+            or self.results_kept_here
             or target.connection is not connection
             or not connection.tail_calls
             or not isinstance(target, ImportCap | RemotePromise)
@@ -127,7 +127,7 @@ class AnswerEntry:
             return
         self.returned = True
         wire = connection.wire
-        if self.elsewhere:
+        if self.results_kept_here:
             wire.return_other(self.id, SENT_ELSEWHERE, 0)
             return
         assert self.answer is not None
@@ -289,11 +289,11 @@ class Answers:
                 self.finished.append(entry)
             if entry.tail is not None:
                 connection.questions.end_tail(entry.tail)
-            if entry.elsewhere and not entry.taken and entry.answer is not None:
+            if entry.results_kept_here and not entry.taken and entry.answer is not None:
                 entry.answer.cancel()
             return
         entry.returned = True
-        connection.wire.return_other(number, SENT_ELSEWHERE if entry.elsewhere else CANCELED, 0)
+        connection.wire.return_other(number, SENT_ELSEWHERE if entry.results_kept_here else CANCELED, 0)
         if not entry.taken and entry.answer is not None:
             entry.answer.cancel(after_delivery=after_delivery)
 
@@ -323,7 +323,7 @@ class Answers:
     def take(self, number: int) -> Answer:
         """Return the answer that a `takeFromOtherQuestion` refers to, and mark that answer as taken."""
         entry = self.entries.get(number)
-        if entry is None or entry.answer is None or not entry.elsewhere or entry.taken:
+        if entry is None or entry.answer is None or not entry.results_kept_here or entry.taken:
             raise ProtocolError(
                 f"answer {number} cannot be taken: its call did not set sendResultsTo.yourself"
             )

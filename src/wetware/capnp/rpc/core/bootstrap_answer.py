@@ -1,4 +1,4 @@
-"""The answer to a `Bootstrap`, whose results are one capability."""
+"""The response to a `Bootstrap` request. Its results consist of a single capability."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class SettledContent:
 
 
 class BootstrapAnswer(Answer):
-    """The answer to a `Bootstrap`."""
+    """The response to a `Bootstrap` request."""
 
     __slots__ = ("_cap",)
 

@@ -1,4 +1,4 @@
-"""The base classes of capabilities, which receive calls, and of answers, which hold their outcomes.
+"""The base classes of capabilities (the targets of calls) and of answers (the eventual results of calls).
 
 Invariants of capabilities:
 
@@ -72,11 +72,11 @@ class Cap(hooks.Hook):
         raise NotImplementedError
 
     def resolved(self) -> Cap:
-        """Return the capability that this one has resolved to, or itself."""
+        """Return the capability that this promise has resolved to, or else `self`."""
         return self
 
     def unwrapped(self) -> Cap:
-        """Return the capability behind transparent membranes, or itself."""
+        """Return the wrapped capability if this is a transparent proxy (membrane), or else `self`."""
         return self
 
     def watch(self, watcher: Callable[[Any], object], what: Any) -> None:

@@ -1,4 +1,4 @@
-"""One connection: its four tables, incoming messages, and disconnection.
+"""The state of an RPC connection: its question, answer, import and export tables, and its shutdown.
 
 Invariants:
 

@@ -146,7 +146,7 @@ class Exports:
         return entry
 
     def keep_vine(self, entry: Export, cap: Cap) -> None:
-        """Turn a handoff's fallback export (vine) into the ordinary export of `cap`.
+        """Convert the temporary export of a three-party handoff (its vine) to an ordinary export of `cap`.
 
         `cap` then keeps its identity if it is sent again.
         """

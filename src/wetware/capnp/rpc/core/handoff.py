@@ -146,7 +146,7 @@ class Handoff:
 
     @property
     def is_giving(self) -> bool:
-        """Whether closing the connection now could break a capability that is being passed on."""
+        """Whether this side has started a handoff that could fail if the connection closed now."""
         return bool(self.gifts or self.promised)
 
     def _notify_if_drained(self) -> None:

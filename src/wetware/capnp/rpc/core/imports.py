@@ -138,7 +138,7 @@ class Imports:
             raise ProtocolError(f"import {promise} is not a promise, or has already resolved")
         if target is None:
             target = BrokenCap(FailedError("the promise resolved to nothing"))
-        cap.resolve(target, came_home=descriptor[0] in (RECEIVER_HOSTED, RECEIVER_ANSWER))
+        cap.resolve(target, target_is_local=descriptor[0] in (RECEIVER_HOSTED, RECEIVER_ANSWER))
         self.release(entry)
 
     def on_resolve_broken(self, promise: int, error: BaseException) -> None:
@@ -149,7 +149,7 @@ class Imports:
             return
         if not isinstance(cap, ImportPromise) or cap.target is not None:
             raise ProtocolError(f"import {promise} is not a promise, or has already resolved")
-        cap.resolve(BrokenCap(error), came_home=False)
+        cap.resolve(BrokenCap(error), target_is_local=False)
         self.release(entry)
 
     def disconnect(self, error: BaseException) -> None:
@@ -158,4 +158,4 @@ class Imports:
         for entry in entries.values():
             cap = entry.cap() if entry.cap is not None else None
             if isinstance(cap, ImportPromise):
-                cap.resolve(BrokenCap(error), came_home=False)
+                cap.resolve(BrokenCap(error), target_is_local=False)

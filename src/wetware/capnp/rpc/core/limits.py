@@ -1,6 +1,6 @@
 """The resource limits of a connection.
 
-Each bounds something that the peer, or careless local code, could otherwise grow without limit. Beyond a
+Each limit bounds a resource that the peer, or careless local code, could otherwise exhaust. Beyond a
 limit a call fails with `overloaded`; if there is no call to fail, the peer is disconnected
 (`tests/capnp/test_core_limits.py`).
 """

@@ -32,7 +32,7 @@ __all__ = ["Host", "LocalCall", "LocalCap", "TailCaller"]
 
 
 class Host(Protocol):
-    """Runs the handlers of the vat's objects."""
+    """Runs the method handlers of local objects."""
 
     agenda: CallbackQueue
 
@@ -46,7 +46,7 @@ class Host(Protocol):
 
 
 class TailCaller(Protocol):
-    """The interface of a remote call's answer table entry, through which a handler makes tail calls."""
+    """The interface through which the handler of an incoming remote call makes a tail call."""
 
     def tail_call(self, target: Cap, interface_id: int, method_id: int, content: Content) -> Answer | None:
         """Answer the call with a tail call to `target`. Return None if the caller does not host `target`."""
@@ -54,7 +54,7 @@ class TailCaller(Protocol):
 
 
 class LocalCap(Cap):
-    """A capability to an object of this vat.
+    """A capability to a local object.
 
     Attributes:
         server: the object, which is opaque to the core.
@@ -87,7 +87,7 @@ class LocalCap(Cap):
 
 
 class LocalCall(QueuedAnswer):
-    """One call to an object in this vat. This object also holds the call's eventual results.
+    """A call to a local object. This object also holds the call's eventual results.
 
     Attributes:
         cap: the object called; None once the call has settled.
@@ -103,7 +103,7 @@ class LocalCall(QueuedAnswer):
     ) -> None:
         # the base initializers, inlined for speed
         self.content = self.failure = self._listeners = self._followers = self._inner = self._pipes = None
-        self.done = self.unwanted = False
+        self.done = self.cancel_requested = False
         self._agenda = agenda
         self.cap: LocalCap | None = cap
         self.interface_id = interface_id
@@ -139,7 +139,7 @@ class LocalCall(QueuedAnswer):
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
         if after_delivery and self.params is not None:
-            self.unwanted = True  # the host cancels it after delivery
+            self.cancel_requested = True  # the host cancels it after delivery
             return None
         return super()._try_cancel(after_delivery=False)
 

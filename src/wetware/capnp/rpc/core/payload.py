@@ -24,7 +24,7 @@ __all__ = ["RpcMessage"]
 
 @mypyc_attr(allow_interpreted_subclasses=True, serializable=True)
 class RpcMessage(MessageReader):
-    """One message of the protocol.
+    """A received RPC message.
 
     Attributes:
         segment: the segment that contains the pointer to the content, once the message has been decoded.

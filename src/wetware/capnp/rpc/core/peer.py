@@ -1,4 +1,4 @@
-"""One end of a connection without I/O: received bytes go in, bytes to send come out.
+"""A sans-I/O RPC connection: it consumes received bytes, and produces the bytes to send.
 
 Invariants:
 

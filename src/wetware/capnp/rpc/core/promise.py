@@ -1,4 +1,4 @@
-"""Promises of this vat, which queue calls until they resolve, and the answers that contain them.
+"""Local promises, which queue calls until they resolve, and the pending results that contain them.
 
 Invariants:
 
@@ -72,7 +72,7 @@ class PromiseBase(Cap):
 
 
 class PromiseCap(PromiseBase):
-    """A promise created in this vat.
+    """A locally created promise for a capability.
 
     Attributes:
         resolving: whether the promise's target is known. The queued calls may not have been forwarded yet.
@@ -131,16 +131,16 @@ class QueuedAnswer(Answer):
     """The pending results of a call, whose pipelined capabilities are promises created in this vat.
 
     Attributes:
-        unwanted: whether the call was cancelled. The cancellation takes effect once nothing depends on the
-            results.
+        cancel_requested: whether the call was cancelled. The cancellation takes effect once nothing depends
+            on the results.
     """
 
-    __slots__ = ("_agenda", "unwanted")
+    __slots__ = ("_agenda", "cancel_requested")
 
     def __init__(self, agenda: CallbackQueue) -> None:
         super().__init__()
         self._agenda = agenda
-        self.unwanted = False
+        self.cancel_requested = False
 
     def link(self, inner: Answer) -> None:
         """Make this answer complete with the outcome of `inner`.
@@ -154,7 +154,7 @@ class QueuedAnswer(Answer):
         if self._pipes is not None:
             for path, pipe in self._pipes.items():
                 pipe.resolve(inner.pipeline(path) if pipe.held else inner.pipe(path))
-        if self.unwanted:
+        if self.cancel_requested:
             self._agenda.post(QueuedAnswer.cancel_if_unused, self)
         self.follow(inner)
 
@@ -178,11 +178,11 @@ class QueuedAnswer(Answer):
 
     def cancel_if_unused(self) -> None:
         """Carry out a deferred cancellation if nothing depends on the call any more."""
-        if self.unwanted:
+        if self.cancel_requested:
             self.cancel()
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:
-        self.unwanted = True
+        self.cancel_requested = True
         if after_delivery and self._inner is None:
             return None
         if self._pipes is not None and any(pipe.waiting or pipe.held for pipe in self._pipes.values()):

@@ -26,7 +26,7 @@ _RECEIVER_KINDS = (RECEIVER_HOSTED, RECEIVER_ANSWER)
 
 
 class Question(Answer):
-    """One outgoing call.
+    """The state of an outgoing call (a "question" in Cap'n Proto).
 
     Attributes:
         id: the question id.
@@ -39,7 +39,7 @@ class Question(Answer):
     __slots__ = (
         "_connection",
         "_descriptors",
-        "_ends",
+        "_resolved_pipes",
         "_used",
         "exports",
         "finished",
@@ -55,7 +55,7 @@ class Question(Answer):
         self._connection = connection
         self._descriptors: Sequence[Descriptor] = ()
         self._used: set[Path] | None = None
-        self._ends: dict[Path, Cap] | None = None
+        self._resolved_pipes: dict[Path, Cap] | None = None
         self.id = number
         self.exports = exports
         self.finished = False
@@ -68,7 +68,7 @@ class Question(Answer):
             cap: PipelinedCap | None = ref() if ref is not None else None
             if cap is not None:
                 return cap
-        return None if self._ends is None else self._ends.get(path)
+        return None if self._resolved_pipes is None else self._resolved_pipes.get(path)
 
     def _create_pipe(self, path: Path) -> Cap:
         if self.done:
@@ -129,10 +129,10 @@ class Question(Answer):
 
     def _resolve(self, cap: PipelinedCap, target: Cap) -> Cap:
         """Resolve a pipelined promise to a local capability, with an embargo if needed."""
-        cap.resolve(target, came_home=True)
-        if self._ends is None:
-            self._ends = {}
-        end = self._ends[cap.path] = cap.resolved()
+        cap.resolve(target, target_is_local=True)
+        if self._resolved_pipes is None:
+            self._resolved_pipes = {}
+        end = self._resolved_pipes[cap.path] = cap.resolved()
         return end
 
     def _try_cancel(self, *, after_delivery: bool) -> Answer | None:  # noqa: ARG002 - it was delivered to the wire
@@ -161,7 +161,7 @@ class Question(Answer):
                 or index >= len(self._descriptors)
                 or self._descriptors[index][0] not in _RECEIVER_KINDS
             ):
-                cap.resolve(target, came_home=False)
+                cap.resolve(target, target_is_local=False)
             elif self.content is not None:
                 # readers of the results must get the embargoed capability too
                 self.content.caps[index] = self._resolve(cap, target)
@@ -172,11 +172,11 @@ class Question(Answer):
         Otherwise a new call on a result capability could overtake earlier calls that the peer is still
         sending back.
         """
-        if self.content is None or not self._ends:
+        if self.content is None or not self._resolved_pipes:
             return
         content = copy(self.content)
         content.caps = list(content.caps)
-        for path, end in self._ends.items():
+        for path, end in self._resolved_pipes.items():
             with suppress(WetwareError):
                 index = content.cap_index(path)
                 if index is not None and index < len(content.caps):

@@ -1,4 +1,4 @@
-"""Capabilities behind a connection: settled imports, imported promises, and promised results.
+"""Remote capabilities: imported objects, imported promises, and capabilities in pending results.
 
 Invariants:
 
@@ -37,10 +37,10 @@ class ImportCap(Cap):
         transferable: whether the peer allows this capability to be handed off to a third party.
     """
 
-    __slots__ = ("_home", "connection", "entry", "target", "transferable")
+    __slots__ = ("_host_connection", "connection", "entry", "target", "transferable")
 
     def __init__(self, connection: Connection, entry: Import) -> None:
-        self.connection = self._home = connection
+        self.connection = self._host_connection = connection
         self.entry = entry
         self.target: Cap | None = None
         self.transferable = False
@@ -59,7 +59,9 @@ class ImportCap(Cap):
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
         if self.target is not None:
             return self.resolved().send(interface_id, method_id, content, hints)
-        return self._home.questions.send_call((self.entry.id, None), interface_id, method_id, content, hints)
+        return self._host_connection.questions.send_call(
+            (self.entry.id, None), interface_id, method_id, content, hints
+        )
 
     def address(self) -> Target:
         """Return the message target for calls."""
@@ -70,7 +72,7 @@ class ImportCap(Cap):
         return (3, self.entry.id, None)
 
     def __del__(self) -> None:
-        self._home.imports.queue_release(self.entry)
+        self._host_connection.imports.queue_release(self.entry)
 
 
 class RemotePromise(PromiseBase):
@@ -80,11 +82,11 @@ class RemotePromise(PromiseBase):
         used: whether anything was sent through it.
     """
 
-    __slots__ = ("_home", "connection", "used")
+    __slots__ = ("_host_connection", "connection", "used")
 
     def __init__(self, connection: Connection) -> None:
         super().__init__(connection.agenda)
-        self.connection = self._home = connection
+        self.connection = self._host_connection = connection
         self.used = False
 
     def send(self, interface_id: int, method_id: int, content: Content, hints: int = 0) -> Answer:
@@ -92,7 +94,9 @@ class RemotePromise(PromiseBase):
         if hook is not self:
             return hook.send(interface_id, method_id, content, hints)
         self.mark_used()
-        return self._home.questions.send_call(self.address(), interface_id, method_id, content, hints)
+        return self._host_connection.questions.send_call(
+            self.address(), interface_id, method_id, content, hints
+        )
 
     def mark_used(self) -> None:
         """Record that calls were sent through this promise."""
@@ -104,13 +108,13 @@ class RemotePromise(PromiseBase):
     def describe(self) -> Descriptor:
         raise NotImplementedError
 
-    def resolve(self, target: Cap, *, came_home: bool) -> None:
-        """Resolve the promise to `target`. `came_home` says whether `target` is hosted by this vat."""
+    def resolve(self, target: Cap, *, target_is_local: bool) -> None:
+        """Resolve the promise to `target`. `target_is_local` is true if `target` is a local object."""
         if self.target is not None:
             return
         if self.used and not isinstance(target, BrokenCap):
-            if came_home:
-                target = self._home.embargoes.impose(self.address(), target)
+            if target_is_local:
+                target = self._host_connection.embargoes.impose(self.address(), target)
             else:
                 end = target.resolved()
                 if isinstance(end, RemotePromise) and end.connection is self.connection:
@@ -135,7 +139,7 @@ class ImportPromise(RemotePromise):
         return (3, self.entry.id, None)
 
     def __del__(self) -> None:
-        self._home.imports.queue_release(self.entry)
+        self._host_connection.imports.queue_release(self.entry)
 
 
 class PipelinedCap(RemotePromise):
@@ -148,7 +152,7 @@ class PipelinedCap(RemotePromise):
         self._agenda = connection.agenda
         self.target: Cap | None = None
         self._watchers = None
-        self.connection = self._home = connection
+        self.connection = self._host_connection = connection
         self.used = False
         self.question: Question | None = question
         self.path = path
@@ -160,7 +164,7 @@ class PipelinedCap(RemotePromise):
         if not self.used:
             self.used = True
             question.mark_used(self.path)
-        return self._home.questions.send_call(
+        return self._host_connection.questions.send_call(
             (question.id, self.path), interface_id, method_id, content, hints
         )
 
@@ -183,8 +187,8 @@ class PipelinedCap(RemotePromise):
             raise AssertionError("cannot send a resolved promise: send the capability that it resolved to")
         return (4, question.id, self.path)
 
-    def resolve(self, target: Cap, *, came_home: bool) -> None:
-        super().resolve(target, came_home=came_home)
+    def resolve(self, target: Cap, *, target_is_local: bool) -> None:
+        super().resolve(target, target_is_local=target_is_local)
         self.question = None
 
 

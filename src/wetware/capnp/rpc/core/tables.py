@@ -1,4 +1,4 @@
-"""Allocates ids for the connection's tables. Freed ids are reused first, so ids stay small and pack well."""
+"""Allocates ids for the connection's tables. Freed ids are reused first, so that ids stay small."""
 
 from __future__ import annotations
 

@@ -18,11 +18,11 @@ Invariants:
    - PROBE: `next` is a guess. One append with entries at a time, until it is answered.
    - REPLICATE: `next` runs ahead of `match` by what is in flight, as long as the window has room.
    - SNAPSHOT: nothing is sent until the snapshot at `pending_snapshot` is reported or acknowledged.
-3. A paused follower gets at most one append per answered heartbeat: enough to find out that it is back, too
-   little to flood it.
-4. An answer that does not fit what was sent last is old, and changes nothing.
+3. A paused follower gets at most one append per answered heartbeat: this detects that the follower has
+   recovered, without flooding it.
+4. A response that does not match the most recent append is stale, and is ignored.
 5. `sent_commit` is the commit index that the follower will have learned if nothing gets lost. An append
-   without entries is sent for the commit index alone only where it tells the follower something new.
+   without entries is sent only if it would advance the follower's commit index.
 
 Source: thesis 3.5 (next and match index, consistency check), 10.2.1 (pipelining).
 

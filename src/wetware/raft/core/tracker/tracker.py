@@ -4,7 +4,7 @@ Invariants:
 
 1. `progress` has exactly the members of `membership`, in the order of their ids: iteration is therefore
    deterministic.
-2. A member's first answer to a vote counts; a node cannot change its mind within a term.
+2. Only a member's first response to a vote request counts; a node cannot change its vote within a term.
 3. Learners have progress but no vote (thesis 4.2.1).
 
 Tested by test_core_quorum in tests/raft/.

@@ -1,4 +1,4 @@
-"""Campaigning before the election timeout, when this member knows that the leader is gone.
+"""Starts an election before the election timeout if this member knows that the leader is gone.
 
 Invariants:
 
@@ -9,7 +9,7 @@ Invariants:
    there is no leader. After thrifty replication (`thrifty`) such candidates are common.
 3. Where several voters may find a candidate's log too old, the one whose id follows the candidate's campaigns
    at once, and the others at their next tick, so that they do not split the votes.
-4. All of this goes through the pre-vote, which disturbs no leader that others still hear.
+4. All of this goes through the pre-vote, so it cannot depose a leader that other members can still reach.
 
 Tests: `tests/raft/test_node_early_election.py`.
 """

@@ -79,7 +79,7 @@ class _CoreStorage:
 
 @mypyc_attr(allow_interpreted_subclasses=True)
 class Member(ApplyMixin):
-    """One Raft member.
+    """A Raft member as a state machine without I/O.
 
     Args:
         node_id: the member's id.
@@ -126,7 +126,7 @@ class Member(ApplyMixin):
         self.reads = ReadQueue(
             int.from_bytes(randbytes(8), "little"),
             max_waiting=options.max_waiting,
-            ask_again_after=options.election_seconds * 2,
+            retry_seconds=options.election_seconds * 2,
         )
         self.outbound = Outbound(options)
         self.commit_notifications = CommitNotifications(self.core)

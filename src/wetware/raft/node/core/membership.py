@@ -57,7 +57,7 @@ def is_member(state: ConfState, node_id: int) -> bool:
 class _Request:
     goal: Goal
     tokens: list[tuple[Any, float]] = field(default_factory=list)
-    newcomer: bool = False
+    is_new_member: bool = False
     undo: bool = False
 
 
@@ -87,12 +87,12 @@ class MembershipQueue:
         if known is not None and known.goal is goal and not known.undo:
             known.tokens.append((token, deadline))
             return []
-        newcomer = not is_member(state, node_id)
+        is_new_member = not is_member(state, node_id)
         if known is not None:
-            newcomer = known.newcomer and not known.undo
+            is_new_member = known.is_new_member and not known.undo
             reason = ConfChangeError(f"a later request makes node {node_id} {goal.value} instead")
             overridden = [(old, reason) for old, _ in known.tokens]
-        self._requests[node_id] = _Request(goal, [(token, deadline)], newcomer)
+        self._requests[node_id] = _Request(goal, [(token, deadline)], is_new_member)
         return overridden
 
     def take_fulfilled(self, state: ConfState) -> list[Any]:
@@ -146,7 +146,7 @@ class MembershipQueue:
                 request.tokens.remove(one)
                 late.append((one[0], _timeout(node_id, request)))
             if not request.tokens and not request.undo:
-                if request.newcomer and request.goal is not Goal.GONE:
+                if request.is_new_member and request.goal is not Goal.GONE:
                     self._requests[node_id] = _Request(Goal.GONE, undo=True)
                 else:
                     del self._requests[node_id]
@@ -161,7 +161,7 @@ class MembershipQueue:
 
 def _timeout(node_id: int, request: _Request) -> MembershipTimeoutError:
     what = f"node {node_id} is not {request.goal.value} yet"
-    if request.newcomer and request.goal is not Goal.GONE:
+    if request.is_new_member and request.goal is not Goal.GONE:
         what += "; it is being removed again: check that it is running and reachable"
     return MembershipTimeoutError(f"the deadline passed, and {what}")
 
@@ -219,7 +219,7 @@ class DeadMembers:
     """
 
     def __init__(self, *, after: int, min_voters: int) -> None:
-        self._after = after
+        self._max_silent_ticks = after
         self._min_voters = min_voters
         self._silent: dict[int, int] = {}
 
@@ -233,11 +233,11 @@ class DeadMembers:
 
     def tick(self, state: ConfState, self_id: int) -> list[int]:
         """Advance by one tick, and return the members to remove, learners first."""
-        if not self._after or state.voters_outgoing:
+        if not self._max_silent_ticks or state.voters_outgoing:
             return []
         members = [node_id for node_id in (*state.learners, *state.voters) if node_id != self_id]
         self._silent = {node_id: self._silent.get(node_id, 0) + 1 for node_id in members}
-        dead = [node_id for node_id in members if self._silent[node_id] >= self._after]
+        dead = [node_id for node_id in members if self._silent[node_id] >= self._max_silent_ticks]
         dead_voters = [node_id for node_id in dead if node_id in state.voters]
         spare = len(state.voters) - self._min_voters
         if 2 * (len(state.voters) - len(dead_voters)) <= len(state.voters) or spare < 1:

@@ -1,4 +1,4 @@
-"""One member's membership changes, from request to acknowledgement.
+"""Tracks the membership changes that a member handles, from request to acknowledgement.
 
 Invariants:
 
@@ -36,7 +36,7 @@ _FOREVER = float("inf")
 
 
 class MembershipChanges:
-    """The membership changes of one member.
+    """Queues, proposes and acknowledges the membership changes that are requested from this member.
 
     Args:
         core: the consensus core.
@@ -56,7 +56,7 @@ class MembershipChanges:
         self._finish = finish
         self._report = report
         self._queue = MembershipQueue(catch_up_gap=options.catch_up_gap)
-        self._in_force = UnacknowledgedChanges()
+        self._unacknowledged = UnacknowledgedChanges()
         silent = round(options.remove_dead_after / options.tick)
         self._dead = DeadMembers(after=silent, min_voters=options.min_voters)
 
@@ -77,7 +77,7 @@ class MembershipChanges:
         state = self._core.conf_state
         for overridden, reason in self._queue.request_change(token, node_id, goal, deadline, state):
             self._finish(overridden, reason)
-        self._in_force.add(self._queue.take_fulfilled(state))
+        self._unacknowledged.add(self._queue.take_fulfilled(state))
 
     def record_contact(self, node_id: int) -> None:
         """Record a message from a member."""
@@ -101,7 +101,7 @@ class MembershipChanges:
         """Propose the next change, and acknowledge the requests whose changes are known to be in effect."""
         if len(self._queue) and self._is_leader():
             self._propose()
-        if self._in_force:
+        if self._unacknowledged:
             self._acknowledge(applied)
 
     def _propose(self) -> None:
@@ -119,14 +119,14 @@ class MembershipChanges:
 
     def _acknowledge(self, applied: int) -> None:
         if not self._is_leader():
-            self._finish_all(self._in_force.take_all())
+            self._finish_all(self._unacknowledged.take_all())
             return
-        self._finish_all(self._in_force.take_acknowledged(applied))
-        if self._in_force.needs_entry:
+        self._finish_all(self._unacknowledged.take_acknowledged(applied))
+        if self._unacknowledged.needs_entry:
             with contextlib.suppress(DroppedError):
                 proposed = self._core.propose(b"")
                 assert proposed is not None, "a leader knows where it puts an entry"
-                self._in_force.set_entry_index(proposed.index)
+                self._unacknowledged.set_entry_index(proposed.index)
 
     def _finish_all(self, tokens: list[Any], result: WetwareError | object = None) -> None:
         for token in tokens:
@@ -134,7 +134,7 @@ class MembershipChanges:
 
     def on_membership_applied(self, state: ConfState) -> None:
         """Record that a new membership has taken effect on this member."""
-        self._in_force.add(self._queue.take_fulfilled(state))
+        self._unacknowledged.add(self._queue.take_fulfilled(state))
 
     def became_leader(self) -> None:
         """Record that this member has become the leader."""
@@ -142,11 +142,11 @@ class MembershipChanges:
 
     def stepped_down(self) -> None:
         """Finish all requests, because this member is no longer the leader."""
-        self._in_force.add(self._queue.take_fulfilled(self._core.conf_state))
-        self._finish_all(self._in_force.take_all())
+        self._unacknowledged.add(self._queue.take_fulfilled(self._core.conf_state))
+        self._finish_all(self._unacknowledged.take_all())
         self._finish_all(self._queue.lost_leadership(), LOST_LEADERSHIP)
 
     def fail(self, error: WetwareError) -> None:
         """Finish all requests with an error, since this member has failed."""
-        self._finish_all(self._in_force.take_all())
+        self._finish_all(self._unacknowledged.take_all())
         self._finish_all(self._queue.lost_leadership(), error)

@@ -50,7 +50,7 @@ class _PendingCommand:
     """This member's own session, if the command's number was assigned from it."""
     number: int = 0
     attempts: int = 0
-    again_at: float = 0.0
+    retry_at: float = 0.0
     staged: bool = False
 
 
@@ -76,7 +76,7 @@ class Proposals:
         resend_after: float,
     ) -> None:
         self._randbytes = randbytes
-        self._max_own = max(max_results // 2, 1)
+        self._max_own_in_flight = max(max_results // 2, 1)
         self._max_waiting = max_waiting
         self._max_bytes = max_bytes
         self._resend_after = resend_after
@@ -85,7 +85,7 @@ class Proposals:
         self._staged: dict[Key, _PendingCommand] = {}
         self._own_waiting: dict[_PendingCommand, None] = {}  # in order; waiting for a sequence number
         self._own_numbers = 0
-        self._own: ClientSession | None = None
+        self._own_session: ClientSession | None = None
         self._nonce = b""
 
     def __len__(self) -> int:
@@ -94,7 +94,7 @@ class Proposals:
     @property
     def session(self) -> int:
         """The id of this member's own session, or 0 if there is none yet."""
-        return self._own.session if self._own is not None else 0
+        return self._own_session.session if self._own_session is not None else 0
 
     # --- submitting
 
@@ -175,7 +175,7 @@ class Proposals:
             taken.append((key, data))
             pending.staged = False
             pending.attempts += 1
-            pending.again_at = now + self._resend_after * 2 ** (pending.attempts - 1)
+            pending.retry_at = now + self._resend_after * 2 ** (pending.attempts - 1)
         for key, _ in taken:
             del self._staged[key]
         return taken
@@ -187,13 +187,13 @@ class Proposals:
         """
         if not self._own_waiting:
             return
-        own = self._own
+        own = self._own_session
         if own is None:
             if not self._nonce:
                 self._nonce = self._randbytes(16)
-                self._stage(self._nonce, _PendingCommand(open_session(self._nonce), again_at=now))
+                self._stage(self._nonce, _PendingCommand(open_session(self._nonce), retry_at=now))
             return
-        while self._own_waiting and self._own_numbers < self._max_own:
+        while self._own_waiting and self._own_numbers < self._max_own_in_flight:
             pending = next(iter(self._own_waiting))
             del self._own_waiting[pending]
             pending.session, pending.number = own, own.next()
@@ -243,7 +243,7 @@ class Proposals:
         if key == self._nonce:
             self._remove(key, pending)
             self._nonce = b""
-            self._own, self._own_numbers = ClientSession(answer.session), 0
+            self._own_session, self._own_numbers = ClientSession(answer.session), 0
             return []
         if pending.session is not None:
             if verdict is Verdict.EXPIRED:
@@ -255,8 +255,8 @@ class Proposals:
 
     def _handle_expired_session(self, key: Key, pending: _PendingCommand) -> list[Outcome]:
         """Handle a command that was applied after the group had dropped this member's session."""
-        if self._own is pending.session:
-            self._own = None
+        if self._own_session is pending.session:
+            self._own_session = None
         self._remove(key, pending)
         if pending.attempts > 1:
             return [(token, _unknown_outcome_error("the session has expired")) for token, _ in pending.tokens]
@@ -272,7 +272,7 @@ class Proposals:
             self._bytes -= len(pending.command)
         if pending.session is not None:
             pending.session.answered(pending.number)
-            if pending.session is self._own:
+            if pending.session is self._own_session:
                 self._own_numbers -= 1
 
     # --- time
@@ -292,14 +292,14 @@ class Proposals:
                 self._bytes -= len(waiting.command)
         for key, pending in list(self._pending.items()):
             if not pending.tokens:  # the command that opens this member's own session
-                if not leads and not pending.staged and now >= pending.again_at:
+                if not leads and not pending.staged and now >= pending.retry_at:
                     self._restage(key, pending)
                 continue
             outcomes += self._expire(pending, now)
             if not pending.tokens:
                 pending.tokens = [(None, 0.0)]  # makes `_remove` release its bytes
                 self._remove(key, pending)
-            elif not leads and not pending.staged and now >= pending.again_at:
+            elif not leads and not pending.staged and now >= pending.retry_at:
                 self._restage(key, pending)
         return outcomes
 
@@ -335,5 +335,5 @@ class Proposals:
 
 def _unknown_outcome_error(why: str) -> OutcomeUnknownError:
     return OutcomeUnknownError(
-        f"whether the command takes effect is not known: {why}; a client session could ask again safely"
+        f"it is unknown whether the command will take effect: {why}; use a client session to retry safely"
     )

@@ -32,23 +32,23 @@ _CONTEXT = struct.Struct("<QQ")
 @dataclass(slots=True)
 class _ReadIndexRequest:
     tokens: list[tuple[Any, float]]
-    again_at: float
+    retry_at: float
 
 
 class ReadQueue:
     """The pending reads of one member.
 
     Args:
-        life: a random 64-bit number for this run of the member, so that responses meant for an earlier run
-            can be recognized.
+        incarnation: a random 64-bit number for this run of the member, so that responses meant for an earlier
+            run can be recognized.
         max_waiting: the maximum number of pending reads.
-        ask_again_after: the seconds after which a request is repeated.
+        retry_seconds: the seconds after which a request is repeated.
     """
 
-    def __init__(self, life: int, *, max_waiting: int, ask_again_after: float) -> None:
-        self._life = life
+    def __init__(self, incarnation: int, *, max_waiting: int, retry_seconds: float) -> None:
+        self._incarnation = incarnation
         self._max_waiting = max_waiting
-        self._ask_again_after = ask_again_after
+        self._retry_seconds = retry_seconds
         self._count = 0
         self._numbers = 0
         self._new: list[tuple[Any, float]] = []
@@ -89,8 +89,8 @@ class ReadQueue:
         if not self._new:
             return None
         self._numbers += 1
-        context = _CONTEXT.pack(self._life, self._numbers)
-        self._in_flight[context] = _ReadIndexRequest(self._new, now + self._ask_again_after)
+        context = _CONTEXT.pack(self._incarnation, self._numbers)
+        self._in_flight[context] = _ReadIndexRequest(self._new, now + self._retry_seconds)
         self._new = []
         return context
 
@@ -132,7 +132,7 @@ class ReadQueue:
     def tick(self, now: float) -> list[tuple[Any, WetwareError]]:
         """Repeat overdue requests, and return the tokens of expired reads with errors."""
         for context, request in list(self._in_flight.items()):
-            if now >= request.again_at:
+            if now >= request.retry_at:
                 self._requeue(context)
         late: list[tuple[Any, WetwareError]] = []
         for waiting in [

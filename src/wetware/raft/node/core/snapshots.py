@@ -144,16 +144,16 @@ class LogWrites:
         self._options = options
         self._report = report
         self._queue = WriteQueue(max_bytes=_MAX_WRITE_BYTES)
-        self._asked = store.initial_state()[0]
+        self._requested_hard_state = store.initial_state()[0]
         self._commit: Message | None = None
-        self._making = False
-        self._saving: _SnapshotInProgress | None = None
-        self._waited = False  # whether the snapshot has just yielded to another write
-        self._wanted = False
+        self._taking_snapshot = False
+        self._snapshot_in_progress: _SnapshotInProgress | None = None
+        self._snapshot_has_yielded = False  # whether the snapshot has just yielded to another write
+        self._follower_needs_snapshot = False
         self._cached_snapshot: Snapshot | None = None
-        self._unused = 0
-        self._grown = 0
-        self._last_size = self._saved = 0
+        self._cache_idle_ticks = 0
+        self._bytes_since_snapshot = 0
+        self._last_snapshot_bytes = self._snapshot_bytes_written = 0
 
     @property
     def waiting_bytes(self) -> int:
@@ -166,10 +166,17 @@ class LogWrites:
     def append(self, message: Message) -> None:
         """Queue a write that the core has requested."""
         if message.term:
-            before, self._asked = self._asked, HardState(message.term, message.vote, message.commit)
+            before, self._requested_hard_state = (
+                self._requested_hard_state,
+                HardState(message.term, message.vote, message.commit),
+            )
             self._commit = None
             only = not (message.entries or message.responses or message.snapshot is not None)
-            if only and before[:2] == self._asked[:2] and not self.store.worth_writing(self._asked):
+            if (
+                only
+                and before[:2] == self._requested_hard_state[:2]
+                and not self.store.worth_writing(self._requested_hard_state)
+            ):
                 self._commit = message
                 return
         self._queue.append(message)
@@ -178,24 +185,24 @@ class LogWrites:
 
     def next(self) -> WriteJob | None:
         """Return the next write, or None."""
-        if self._saving is not None and (self._waited or not self._queue):
-            self._waited = False
-            piece = self._next_chunk(self._saving)
+        if self._snapshot_in_progress is not None and (self._snapshot_has_yielded or not self._queue):
+            self._snapshot_has_yielded = False
+            piece = self._next_chunk(self._snapshot_in_progress)
             if piece is not None:
                 return WriteJob(self.store, piece, None)
-        self._waited = True
+        self._snapshot_has_yielded = True
         while (work := self._queue.next()) is not None:
             if isinstance(work, LoadSnapshot):
                 return WriteJob(self.store, work, None)
             if isinstance(work, PersistRequest):
                 if self._commit is not None and not self._queue:
-                    work.hard_state, self._commit = self._asked, None
+                    work.hard_state, self._commit = self._requested_hard_state, None
                 return self._job(work)
             try:
                 step = self.store.prepare_snapshot(work.file)
             except SnapshotOutOfDateError:  # a newer one arrived from the leader
                 work.file.abandon()
-                self._making = False
+                self._taking_snapshot = False
                 continue
             return WriteJob(self.store, work, step)
         return None
@@ -215,9 +222,9 @@ class LogWrites:
         return None
 
     def _abandon_snapshot(self) -> None:
-        saving, self._saving = self._saving, None
+        saving, self._snapshot_in_progress = self._snapshot_in_progress, None
         if saving is not None:
-            self._making = False
+            self._taking_snapshot = False
             if saving.file is not None:
                 saving.file.abandon()
 
@@ -234,14 +241,14 @@ class LogWrites:
         """Prepare for shutdown: abandon any unfinished snapshot, and pass the commit index to the log."""
         self._abandon_snapshot()
         if self._commit is not None and self._commit.commit <= self.store.last_index():
-            self.store.adopt(self.store.prepare(self._asked))
+            self.store.adopt(self.store.prepare(self._requested_hard_state))
             self._commit = None
 
     def written(self, job: WriteJob) -> tuple[Snapshot | None, Sequence[Message]]:
         """Handle a finished write. Return a snapshot to restore from, if any, and the responses to send."""
         work = job.work
         if isinstance(work, LoadSnapshot):
-            self._making = False
+            self._taking_snapshot = False
             self._cache_snapshot(job.loaded)
             return None, ()
         if isinstance(work, SnapshotChunk):
@@ -250,10 +257,10 @@ class LogWrites:
                 self._abandon_snapshot()
                 self.on_snapshot_failed()
             elif work.data is None:
-                self._saving = None
+                self._snapshot_in_progress = None
                 self._queue.add(AdoptSnapshot(work.file))
             else:
-                self._saved += len(work.data)
+                self._snapshot_bytes_written += len(work.data)
             return None, ()
         try:
             self.store.adopt(job.step)
@@ -261,13 +268,16 @@ class LogWrites:
             self._report("an obsolete file could not be removed", error)
         if isinstance(work, PersistRequest):
             if work.snapshot is not None:
-                self._grown, self._last_size = 0, len(work.snapshot.data)
+                self._bytes_since_snapshot, self._last_snapshot_bytes = 0, len(work.snapshot.data)
                 self._cached_snapshot = None
                 self._abandon_snapshot()
             return work.snapshot, work.responses
         index = work.file.snapshot.index
-        self._making, self._last_size = self._wanted, self._saved
-        if self._wanted:
+        self._taking_snapshot, self._last_snapshot_bytes = (
+            self._follower_needs_snapshot,
+            self._snapshot_bytes_written,
+        )
+        if self._follower_needs_snapshot:
             self._queue.add(LoadSnapshot())
         elif self._cached_snapshot is not None and self._cached_snapshot.index < index:
             self._cached_snapshot = None
@@ -286,34 +296,38 @@ class LogWrites:
 
     def record_applied_bytes(self, size: int) -> None:
         """Record that an entry of this size was applied."""
-        self._grown += size
+        self._bytes_since_snapshot += size
 
     def is_snapshot_due(self, state: ConfState) -> bool:
         """Return whether a snapshot is due. If so, the caller must take it now."""
-        if self._making:
+        if self._taking_snapshot:
             return False
-        if self._wanted and self.store.snapshot_index and _covers(self.store.initial_state()[1], state):
-            self._making = True
+        if (
+            self._follower_needs_snapshot
+            and self.store.snapshot_index
+            and _covers(self.store.initial_state()[1], state)
+        ):
+            self._taking_snapshot = True
             self._queue.add(LoadSnapshot())
             return False
-        due = self._grown >= max(self._options.snapshot_bytes, self._last_size)
-        self._making = due or self._wanted
-        return self._making
+        due = self._bytes_since_snapshot >= max(self._options.snapshot_bytes, self._last_snapshot_bytes)
+        self._taking_snapshot = due or self._follower_needs_snapshot
+        return self._taking_snapshot
 
     def start_snapshot(self, index: int, state: ConfState, pieces: Iterator[bytes | memoryview]) -> None:
         """Start writing a snapshot. `pieces` yields chunks of the serialized state as of `index`."""
-        self._saving = _SnapshotInProgress(index, state, pieces)
-        self._waited = False
-        self._grown = self._saved = 0
+        self._snapshot_in_progress = _SnapshotInProgress(index, state, pieces)
+        self._snapshot_has_yielded = False
+        self._bytes_since_snapshot = self._snapshot_bytes_written = 0
 
     def on_snapshot_failed(self) -> None:
         """Record that taking a snapshot failed. The next attempt is made when the log has grown again."""
-        self._making = self._wanted = False
-        self._grown = 0
+        self._taking_snapshot = self._follower_needs_snapshot = False
+        self._bytes_since_snapshot = 0
 
     def recent_snapshot(self, state: ConfState) -> Snapshot | None:
         """Return a snapshot for a follower, or None if one must be prepared first."""
-        self._unused = 0
+        self._cache_idle_ticks = 0
         snapshot = self._cached_snapshot
         if (
             snapshot is not None
@@ -321,7 +335,7 @@ class LogWrites:
             and self._has_entries_after(snapshot.index)
         ):
             return snapshot
-        self._wanted = True
+        self._follower_needs_snapshot = True
         return None
 
     def _has_entries_after(self, index: int) -> bool:
@@ -331,18 +345,18 @@ class LogWrites:
     def _cache_snapshot(self, snapshot: Snapshot | None) -> None:
         if snapshot is None:
             raise InternalError("reading the stored snapshot returned nothing")
-        self._wanted = False
-        self._unused = 0
+        self._follower_needs_snapshot = False
+        self._cache_idle_ticks = 0
         self._cached_snapshot = snapshot
 
     def tick(self) -> None:
         """Advance by one tick."""
-        if self._commit is not None and self.store.worth_writing(self._asked):
+        if self._commit is not None and self.store.worth_writing(self._requested_hard_state):
             self._queue.append(self._commit)
             self._commit = None
         if self._cached_snapshot is not None:
-            self._unused += 1
-            if self._unused > _SNAPSHOT_CACHE_TICKS:
+            self._cache_idle_ticks += 1
+            if self._cache_idle_ticks > _SNAPSHOT_CACHE_TICKS:
                 self._cached_snapshot = None
 
 

@@ -5,7 +5,7 @@ comes later and changes nothing, but costs as much to send, write and answer.
 
 Invariants:
 
-1. The voters beyond a majority, those that acknowledged last, are *paused*: they get new entries in batches,
+1. The slowest voters, which a majority does not need, are *paused*: they get new entries in batches,
    with the commit notifications (`commit_notifications`), hundredths of a second later.
 2. Every `PROBE_INTERVAL_SECONDS`, `PROBE_ENTRIES` entries are sent to all followers, to find the fastest.
    The same happens when an entry is not committed in time, so a follower that hangs or dies delays one write,
@@ -61,11 +61,11 @@ class ThriftyReplication:
 
     def __init__(self, core: RawNode) -> None:
         self._core = core
-        self._probe = PROBE_ENTRIES  # how many more entries are sent to all followers
-        self._until = 0.0
+        self._probe_entries_left = PROBE_ENTRIES  # how many more entries are sent to all followers
+        self._next_probe_at = 0.0
         self._committed = 0
-        self._awaited = 0  # the uncommitted entry being timed since `_since`, or 0
-        self._since = 0.0
+        self._timed_index = 0  # the uncommitted entry being timed since `_timed_since`, or 0
+        self._timed_since = 0.0
         self._mean = self._deviation = 0.0
         self.late = MIN_TIMEOUT_SECONDS
         self.due: float | None = None
@@ -80,27 +80,32 @@ class ThriftyReplication:
         """
         core = self._core
         if core.role is not Role.LEADER:
-            self.due, self._probe, self._awaited = None, PROBE_ENTRIES, 0
+            self.due, self._probe_entries_left, self._timed_index = None, PROBE_ENTRIES, 0
             return
         committed, last, paused = core.committed, core.last_index, core.paused_followers
-        if self._awaited and committed >= self._awaited:
-            self._awaited = 0
-            self._record_commit_time(now - self._since)
-        if not self._awaited and last > committed:
-            self._awaited, self._since = last, now
-        if paused and (now >= self._until or (self._awaited and now >= self._since + self.late)):
+        if self._timed_index and committed >= self._timed_index:
+            self._timed_index = 0
+            self._record_commit_time(now - self._timed_since)
+        if not self._timed_index and last > committed:
+            self._timed_index, self._timed_since = last, now
+        if paused and (
+            now >= self._next_probe_at or (self._timed_index and now >= self._timed_since + self.late)
+        ):
             paused = self._pause(())
-            self._probe = PROBE_ENTRIES
+            self._probe_entries_left = PROBE_ENTRIES
         if committed > self._committed:
             self._committed = committed
             if not paused:
-                self._probe -= 1
-                if self._probe <= 0:
+                self._probe_entries_left -= 1
+                if self._probe_entries_left <= 0:
                     paused = self._pause(self._voters_beyond_quorum(committed, members))
-                    self._probe, self._until = PROBE_ENTRIES, now + PROBE_INTERVAL_SECONDS
+                    self._probe_entries_left, self._next_probe_at = (
+                        PROBE_ENTRIES,
+                        now + PROBE_INTERVAL_SECONDS,
+                    )
         if requesters and not paused.isdisjoint(requesters):
             paused = self._pause(paused.difference(requesters))
-        self.due = self._since + self.late if paused and last > committed else None
+        self.due = self._timed_since + self.late if paused and last > committed else None
 
     def _pause(self, node_ids: Collection[int]) -> frozenset[int]:
         self._core.pause_followers(node_ids)

@@ -55,7 +55,7 @@ class LoadSnapshot:
 
 
 class WriteQueue:
-    """The writes of one member.
+    """The queue of a member's pending log writes.
 
     Args:
         max_bytes: the approximate size of one write.

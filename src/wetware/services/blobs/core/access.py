@@ -1,4 +1,4 @@
-"""Decides which accounts can read and list a blob, from the holds on it. No I/O.
+"""Decides which accounts can read and list a blob, given the records of who uses it (`Hold`). No I/O.
 
 Invariants:
 

@@ -1,10 +1,10 @@
-"""Schedules which pieces of a blob to request from which holder. This module does no I/O.
+"""Decides which chunks (pieces) of a blob to request from which peer (holder). This module does no I/O.
 
     download = Download(sizes, here, start)
     download.offer(holder, None)      # the holder has all pieces; or pass a bitmap
     ask = download.next(holder, now)  # the next request for the holder, or None
-    download.arrived(ask)             # the pieces have arrived
-    download.failed(ask, why)         # they did not; or lied(ask, why) if they were corrupt
+    download.on_received(ask)               # the pieces have arrived
+    download.failed(ask, why)         # they did not; call on_corrupt_data if they were corrupt
 
 Invariants:
 
@@ -110,7 +110,7 @@ class Download:
         return (
             bool(self.left)
             and not self._requests
-            and not any(self.next(name, 0.0, look=True) for name in self._holders)
+            and not any(self.next(name, 0.0, peek=True) for name in self._holders)
         )
 
     def drop_reasons(self) -> dict[Hashable, str]:
@@ -118,20 +118,20 @@ class Download:
         return {name: holder.why for name, holder in self._holders.items() if holder.why}
 
     # --- requests ---
-    def next(self, name: Hashable, now: float, *, look: bool = False) -> PieceRequest | None:
+    def next(self, name: Hashable, now: float, *, peek: bool = False) -> PieceRequest | None:
         """Return the next request to send to a peer, or None if there is none for now.
 
         Args:
             name: the peer.
             now: the time in seconds, from any monotonic clock.
-            look: if true, return the request without recording it as sent.
+            peek: if true, return the request without recording it as sent.
         """
         holder = self._holders[name]
         if holder.why:
             return None
         first = self._next_missing_piece(holder)
         if first < 0:
-            return None if look else self._hedge(name, holder, now)
+            return None if peek else self._hedge(name, holder, now)
         last = first + 1
         size = self._sizes[first]
         while (
@@ -143,11 +143,11 @@ class Download:
         ):
             size += self._sizes[last]
             last += 1
-        ask = PieceRequest(name, first, last - first, now)
-        if not look:
+        request = PieceRequest(name, first, last - first, now)
+        if not peek:
             self._states[first:last] = bytes((_REQUESTED,)) * (last - first)
-            self._requests[ask] = None
-        return ask
+            self._requests[request] = None
+        return request
 
     def _next_missing_piece(self, holder: _Holder) -> int:
         """Return the index of the next missing piece that a peer has, or -1."""
@@ -166,50 +166,50 @@ class Download:
             if now - slow.at < HEDGE_DELAY_SECONDS:
                 return None  # the remaining requests are newer
             numbers = range(slow.first, slow.first + slow.count)
-            others = [ask for ask in self._requests if ask.first == slow.first]
+            others = [request for request in self._requests if request.first == slow.first]
             if slow.holder != name and len(others) == 1 and all(map(holder.has, numbers)):
-                ask = PieceRequest(name, slow.first, slow.count, now)
-                self._requests[ask] = None
-                return ask
+                request = PieceRequest(name, slow.first, slow.count, now)
+                self._requests[request] = None
+                return request
         return None
 
     # --- responses ---
-    def is_needed(self, ask: PieceRequest) -> bool:
+    def is_needed(self, request: PieceRequest) -> bool:
         """Return whether any of the requested pieces is still missing.
 
         Another peer may have sent them all.
         """
-        return self._states.find(_REQUESTED, ask.first, ask.first + ask.count) >= 0
+        return self._states.find(_REQUESTED, request.first, request.first + request.count) >= 0
 
-    def on_received(self, ask: PieceRequest) -> None:
+    def on_received(self, request: PieceRequest) -> None:
         """Record that the requested pieces have arrived and were verified."""
-        del self._requests[ask]
-        self._holders[ask.holder].failures = 0
-        for number in range(ask.first, ask.first + ask.count):
+        del self._requests[request]
+        self._holders[request.holder].failures = 0
+        for number in range(request.first, request.first + request.count):
             if self._states[number] != _PRESENT:
                 self._states[number] = _PRESENT
                 self.received += self._sizes[number]
                 self.left -= 1
 
-    def failed(self, ask: PieceRequest, why: str) -> None:
+    def failed(self, request: PieceRequest, why: str) -> None:
         """Record that a request failed."""
-        self._requeue(ask)
-        holder = self._holders[ask.holder]
+        self._requeue(request)
+        holder = self._holders[request.holder]
         holder.failures += 1
         if holder.failures >= MAX_CONSECUTIVE_FAILURES:
             holder.why = why
 
-    def on_corrupt_data(self, ask: PieceRequest, why: str) -> None:
+    def on_corrupt_data(self, request: PieceRequest, why: str) -> None:
         """Record that a peer sent corrupt data, and drop that peer from the download."""
-        self._requeue(ask)
-        self._holders[ask.holder].why = why
+        self._requeue(request)
+        self._holders[request.holder].why = why
 
-    def _requeue(self, ask: PieceRequest) -> None:
-        del self._requests[ask]
+    def _requeue(self, request: PieceRequest) -> None:
+        del self._requests[request]
         in_flight = {
             number for other in self._requests for number in range(other.first, other.first + other.count)
         }
-        for number in range(ask.first, ask.first + ask.count):
+        for number in range(request.first, request.first + request.count):
             if self._states[number] == _REQUESTED and number not in in_flight:
                 self._states[number] = _MISSING
 

@@ -51,7 +51,7 @@ BLOCKED_CALLS_QUOTA: Final = "waiting channel operations"
 
 
 class Case(Generic[V]):
-    """One alternative (case) of a channel operation such as `select`: either a send or a receive.
+    """An alternative (case) of a channel operation such as `select`: either a send or a receive.
 
     Attributes:
         channel: the channel of the case.
@@ -76,17 +76,17 @@ class Operation:
 
     Attributes:
         cases: the cases, exactly one of which will take effect.
-        approves: whether a value is received provisionally, to be accepted or returned later.
+        provisional: whether a value is received provisionally, to be accepted or returned later.
         reserved: whether a receiver has provisionally taken a value of this operation.
         done: whether the operation has completed.
         answer: the future, or other object, that the caller waits on.
     """
 
-    __slots__ = ("answer", "approves", "cases", "done", "reserved")
+    __slots__ = ("answer", "cases", "done", "provisional", "reserved")
 
-    def __init__(self, cases: Sequence[Case[Any]], approves: bool = False, answer: Any = None) -> None:
+    def __init__(self, cases: Sequence[Case[Any]], provisional: bool = False, answer: Any = None) -> None:
         self.cases = cases
-        self.approves = approves
+        self.provisional = provisional
         self.answer = answer
         self.reserved = False
         self.done = False
@@ -235,7 +235,7 @@ class Channel(Generic[V]):
             if item.sender is not None:
                 item.sender.operation.reserved = True
             done.add(case, "received", item)
-            if not case.operation.approves:
+            if not case.operation.provisional:
                 self.commit_receive(item, done)
             self._fill_buffer(done)
         if self._end is not None and not self._items:

@@ -57,7 +57,7 @@ class Route:
 
 @dataclass(frozen=True, slots=True)
 class Destination:
-    """One entry of an allow-list.
+    """An entry of a network allow-list: a host pattern and its permitted ports.
 
     Attributes:
         host: a name, an address, `*.NAME` or `*`.

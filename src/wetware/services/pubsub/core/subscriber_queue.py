@@ -50,7 +50,7 @@ class Mailbox:
         capacity: the maximum number of queued messages.
         quota: counts the bytes ("waiting bytes") of all the account's mailboxes.
         wake: called when an empty mailbox gets a message, or learns that messages were lost.
-        most: the maximum number of queued bytes.
+        max_bytes: the maximum number of queued bytes.
 
     Attributes:
         dropped: the total number of messages that were evicted or lost in transit.
@@ -59,12 +59,12 @@ class Mailbox:
     __slots__ = ("_bytes", "_capacity", "_gap", "_max_bytes", "_quota", "_waiting", "_wake", "dropped")
 
     def __init__(
-        self, capacity: int, quota: Quota, wake: Callable[[], None], most: int = MAILBOX_BYTES
+        self, capacity: int, quota: Quota, wake: Callable[[], None], max_bytes: int = MAILBOX_BYTES
     ) -> None:
         self._capacity = max(capacity, 1)
         self._quota = quota
         self._wake = wake
-        self._max_bytes = most
+        self._max_bytes = max_bytes
         self._waiting: deque[tuple[int, Message]] = deque()  # each with the size of the gap before it
         self._gap = 0  # the size of the gap after the last message
         self._bytes = 0
@@ -139,14 +139,14 @@ class Mailbox:
         else:
             self._gap += gap
 
-    def take(self, count: int, most: int = MAILBOX_BYTES) -> tuple[int, list[Message]]:
+    def take(self, count: int, max_bytes: int = MAILBOX_BYTES) -> tuple[int, list[Message]]:
         """Take consecutive messages, stopping at the next point where messages were lost.
 
         Return the number of messages that were lost just before the batch, and the batch.
 
         Args:
             count: the maximum number of messages.
-            most: the maximum total bytes. One message is taken even if it is larger.
+            max_bytes: the maximum total bytes. One message is taken even if it is larger.
         """
         waiting = self._waiting
         if not waiting:
@@ -157,7 +157,7 @@ class Mailbox:
         size = 0
         while waiting and len(taken) < count:
             gap, message = waiting[0]
-            if taken and (gap or size + len(message.content) > most):
+            if taken and (gap or size + len(message.content) > max_bytes):
                 break
             waiting.popleft()
             taken.append(message)

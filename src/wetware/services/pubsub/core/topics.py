@@ -127,7 +127,7 @@ class Topics:
 
     Args:
         me: this node's peer id.
-        draw: returns a random 64-bit number.
+        random_id: returns a random 64-bit number.
         changed: called when the set of topics with local subscribers has changed.
 
     Attributes:
@@ -135,11 +135,11 @@ class Topics:
         ignored: the number of unsolicited or duplicate messages received.
     """
 
-    def __init__(self, me: PeerId, draw: Callable[[], int], changed: Callable[[], None]) -> None:
+    def __init__(self, me: PeerId, random_id: Callable[[], int], changed: Callable[[], None]) -> None:
         self.me = me
         self.wanted: dict[str, Topic] = {}
         self.ignored = 0
-        self._random_id = draw
+        self._random_id = random_id
         self._changed = changed
         self._topics: dict[str, Topic] = {}
         self._pending: dict[Topic, None] = {}
