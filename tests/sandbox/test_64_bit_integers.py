@@ -157,12 +157,12 @@ async def test_indices_and_sizes_beyond_32_bits_raise(node):
 
 @needs_data
 @pytest.mark.nightly
-async def test_only_scipy_and_sklearn_get_32_bit_index_arrays(node):
-    """The Cython code of these packages rejects int64 arrays where it declares `intp_t`."""
+async def test_only_scipy_gets_32_bit_index_arrays(node):
+    """scipy's Cython code rejects int64 arrays where it declares `intp_t`."""
     calls = "{str(x.dtype) for x in (np.argsort(a), *a.nonzero(), *np.unique(a, True, True, True)[1:])}"
     modules = ["scipy.stats", "sklearn", "scipy_tools", "pandas.core"]
     found = await evaluate(node, "numpy", [f"called_from({name!r}, {calls!r})" for name in modules])
-    assert list(found.values()) == ["{'int32'}", "{'int32'}", "{'int64'}", "{'int64'}"]
+    assert list(found.values()) == ["{'int32'}", "{'int64'}", "{'int64'}", "{'int64'}"]
 
 
 @pytest.mark.slow
