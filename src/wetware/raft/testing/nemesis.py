@@ -41,8 +41,8 @@ class Nemesis:
         self._faults = [
             *[self._crash] * 3,
             *[self._crash_while_writing] * 3,
-            *[self._partition] * 3,
-            *[self._partition_one_way] * 2,
+            *[self._part] * 3,
+            *[self._part_one_way] * 2,
             *[self._heal] * 7,
             self._storm,
             self._pause,
@@ -170,12 +170,12 @@ class Nemesis:
         size = 1 + world.below(max(1, len(ids) // 2))
         return ids[:size], ids[size:]
 
-    def _partition(self) -> None:
+    def _part(self) -> None:
         one, other = self._random_split()
         self._world.note(f"part {one} {other}")
         self._world.network.partition(one, other)
 
-    def _partition_one_way(self) -> None:
+    def _part_one_way(self) -> None:
         one, other = self._random_split()
         if self._world.chance(0.5):
             one, other = other, one
