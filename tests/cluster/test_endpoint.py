@@ -47,7 +47,7 @@ async def test_wildcard_listener_advertises_all_local_addresses(bound, monkeypat
 
 
 async def test_advertised_name_that_resolves_to_loopback_logs_a_warning(bound, monkeypatch, caplog):
-    """Many /etc/hosts files do this. Other nodes would then be given their own loopback address."""
+    """Many /etc/hosts files map the host name to loopback, which other nodes cannot reach."""
 
     async def addresses(host, port):
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.1.1", 0))]

@@ -64,7 +64,7 @@ def test_cache_evicts_the_oldest_entries():
 
 
 def test_cache_size_follows_the_cluster_size():
-    """Regression test: a node in a cluster of three grew for an hour, until it held 4096 heartbeats."""
+    """Otherwise a node in a cluster of three would keep growing until it held 4096 heartbeats."""
     checked = VerifiedHeartbeatCache()
     voice = KeyGossipSigner(OTHER, server=2, host="h")
     beats = [voice.beat(5, seq, 10_000) for seq in range(200)]

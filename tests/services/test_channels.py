@@ -272,7 +272,7 @@ async def test_acknowledgement_piggybacks_on_the_next_receive(monkeypatch):
 
 
 async def test_receive_works_with_an_older_server_that_has_only_the_take_method(place):
-    """Such a membrane predates numbered deliveries."""
+    """The membrane stands in for a server that predates numbered deliveries."""
     channel = Channel.make(str, 1)
     await channel.send("a")
     lesser = Membrane(only(methods(Chan, "take") | methods(Delivery, "accept"))).wrap(channel.capability)

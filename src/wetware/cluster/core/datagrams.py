@@ -17,7 +17,8 @@ Invariants:
    dropped (test_replayed_datagram_is_dropped_but_reordering_is_allowed). This needs no synchronized clocks.
 3. A greeting to any session, or a message to an old session, is answered with a greeting and changes nothing:
    the sender must retry with the session that it received
-   (test_greeting_is_stateless_and_its_reply_establishes_a_session). Replies are no larger than the greetings
+   (test_hello_datagram_creates_no_state_and_its_reply_establishes_a_session).
+   Replies are no larger than the greetings
    that they answer and are rate-limited by `TokenBucket`s, which prevents amplification attacks.
 4. `Datagrams.receive` never raises, whatever the input (test_corrupted_datagrams_are_dropped).
 5. All state that peers can cause to grow is bounded.

@@ -4,10 +4,11 @@ Invariants:
 
 1. Time is passed in. `Clock` converts the machine's time into the time in which this node could receive: a
    stall or clock jump counts as one short step. A node that was frozen therefore reads its queued messages
-   first, instead of declaring all others dead (test_clock_discounts_own_stalls_and_backward_jumps).
+   first, instead of declaring all others dead
+   (test_failure_detector_clock_excludes_local_stalls_and_backward_jumps).
 2. A lagging node's clock runs proportionally slower, and at the slowest rate while messages are unread. No
    node is declared dead because of unread messages, and a flood slows failure detection without stopping it
-   (test_clock_runs_slower_under_lag).
+   (test_failure_detector_clock_slows_down_while_the_node_lags).
 3. A single stall does not count as lag. A node that is repeatedly late publishes its lag and gets
    proportionally longer timeouts, up to `MAX_LAG` (test_only_repeated_lateness_counts_as_lag,
    test_lag_decays_after_a_window_of_timely_ticks).

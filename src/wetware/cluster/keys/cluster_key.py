@@ -6,11 +6,13 @@ Invariants:
 
 1. Without the key, a sealed message reveals only its length and key id. Modified, truncated or foreign
    messages cannot be opened (test_sealed_bytes_open_only_with_the_key).
-2. A message sealed for one purpose cannot be opened for another (test_seal_is_bound_to_its_purpose).
+2. A message sealed for one purpose cannot be opened for another
+   (test_data_sealed_for_one_purpose_cannot_be_opened_for_another).
 3. Each message is encrypted with its own key, derived from the cluster key and a random 192-bit nonce, so
    there is no counter that a restart could reset (test_different_nonces_give_different_ciphertexts).
 4. A key ring seals with its first key and opens with any of them. To rotate keys, add the new key on every
-   node, then move it to the front, then remove the old one (test_rings_interoperate_at_each_rotation_step).
+   node, then move it to the front, then remove the old one
+   (test_key_rings_interoperate_at_each_rotation_step).
 5. Only `show` reveals the secret (test_key_is_hidden_from_repr_pickle_and_copy).
 6. There is no clock or randomness: the nonce is passed in.
 

@@ -5,7 +5,7 @@ Invariants:
 1. An operation (a send, a receive, or a select of several) completes once, with one of its cases. Its other
    cases then have no effect on any channel.
 2. Values are received once each, in the order in which they were sent. A send completes when its value is in
-   the buffer or, if that is full, when a receiver has it (`test_channel_model.py`).
+   the buffer or, if that is full, when a receiver has it (`test_channel_core.py`).
 3. A receiver may take a value *provisionally*. Until it accepts or returns the value, the value keeps its
    position, and a sender that waits for it is `reserved`.
 4. After a close, nothing can be sent, but buffered values can still be received. Receivers see the close once
