@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from builder import wheel_file
-from builder.precompile import analyses_of, bytecode_of, native_code_of
+from builder.precompile import bytecode_of, native_code_of, prepared_libraries_of
 from builder.recipe import NATIVE, read_recipes, with_dependencies
 from builder.steps import build, wheels_of
 from builder.system import BuildError, exit_on_failure, say
@@ -154,7 +154,7 @@ def main(arguments: list[str]) -> None:
             wheels.remove(path)
         index = dependency_index(wheels, [*base_wheels, *wheels])
         files = {f"{INDEX}/{group}.json": json.dumps(index, indent=1).encode()}
-        files[f"{LINKING}/{group}.json"] = json.dumps(analyses_of(wheels)).encode()
+        files |= {f"{LINKING}/{name}": content for name, content in prepared_libraries_of(wheels).items()}
         for path in wheels:
             files[f"{WHEELS}/{path.name}"] = path.read_bytes()
             files[f"{BYTECODE}/{path.stem}.code"] = bytecode_of(path, workspace)

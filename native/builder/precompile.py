@@ -13,7 +13,7 @@ from wetware.wasm import capi
 from wetware.wasm.component.linkage import ComponentLinkage
 from wetware.wasm.engine import PROCESSOR_FEATURES, Engine, configuration
 from wetware.wasm.image_memory import ImageMemories
-from wetware.wasm.linking.linked_component import Analysis, analyse, analysis_key
+from wetware.wasm.linking.linked_component import prepared_files
 from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.compiler import Compiler, open_cache
 from wetware.wasm.loading.module import read_module
@@ -58,10 +58,10 @@ def bytecode_of(wheel: Path, workspace: Workspace) -> bytes:
     return cached.read_bytes() if sources else encode_packaged({})
 
 
-def analyses_of(wheels: Sequence[Path]) -> dict[str, Analysis]:
-    """Return what the linker would find out about the wheels' native modules."""
-    libraries = (each for path in wheels for each in libraries_in(read_wheel(path).files).items())
-    return {analysis_key(content): analyse(name, content) for name, content in libraries}
+def prepared_libraries_of(wheels: Sequence[Path]) -> dict[str, bytes]:
+    """Return the wheels' native modules as the linker rewrites them, by file name."""
+    files = (each for path in wheels for each in libraries_in(read_wheel(path).files).items())
+    return prepared_files(dict(files))
 
 
 async def native_code_of(

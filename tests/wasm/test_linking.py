@@ -1,6 +1,5 @@
 """Linking native modules of Python packages: how they are rewritten, and which are refused."""
 
-import json
 import re
 from contextlib import suppress
 
@@ -9,10 +8,10 @@ import wasmtime
 
 from wetware.errors import LocalError
 from wetware.wasm.engine import Engine, wat_to_wasm
+from wetware.wasm.linking import linked_component
 from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import Interpreter, Layout, is_needed
-from wetware.wasm.linking.linked_component import analyse
 from wetware.wasm.linking.setup import addresses_module
 from wetware.wasm.linking.shared_library import SharedLibrary, UnlinkableError
 from wetware.wasm.linking.stack_checks import add_stack_checks
@@ -54,10 +53,7 @@ def test_method_with_a_different_signature_gets_an_adapter(flags, given, adapted
       (func $method (param {"i32 " * given}) (result i32) (i32.const 7)) (elem (global.get 1) func $method)
       (func (export "__wasm_apply_data_relocs") {store.format(16, 0)} {store.format(20, 1)})"""
     found = library(text, memory=64, table=1)
-    analysis = json.loads(json.dumps(analyse("/fast.so", binary(text, memory=64, table=1))))
-    analysed = library(text, memory=64, table=1)
-    assert adapt_functions(found) == adapt_functions(analysed, analysis["mismatches"]) == adapted
-    assert (analysed.encoded(), analysis["legacy_exceptions"]) == (found.encoded(), False)
+    assert adapt_functions(found) == adapted
     assert found.elements == [0, 2][: 1 + adapted]
     assert found.table == (1 + adapted, 1)
     compiles(found)
@@ -100,6 +96,22 @@ def test_library_traps_before_it_overflows_its_stack(lowered):
     with pytest.raises(wasmtime.Trap, match="out of bounds memory access"):
         exports["push"](store, 4000)
     assert not any(memory.read(store, 0, 14_000))
+
+
+def test_library_is_rewritten_only_if_no_folder_has_its_prepared_form(tmp_path, monkeypatch):
+    text = f"""{BASES} {MEMORY} (import "env" "__stack_pointer" (global (mut i32)))
+      (data (global.get 0) "data") (elem (global.get 1) func $f) (start $f) (tag $e (param i32))
+      (func $f (global.set 2 (i32.const 8))) (func try i32.const 1 throw $e catch $e rethrow 0 end)"""
+    content, rewritten = binary(text, memory=4, table=1), []
+    monkeypatch.setattr(linked_component, "_support_library", lambda _name: binary(""))
+    expected = linked_component._prepare("/other.so", content)
+    files = linked_component.prepared_files({"/fast.so": content})
+    monkeypatch.setattr(linked_component, "adapt_functions", rewritten.append)
+    for kept_bytes, rewrites in ((None, 0), (40, 1), (0, 2)):
+        for name, prepared in files.items():
+            (tmp_path / name).write_bytes(prepared[:kept_bytes])
+        found = linked_component._prepare("/other.so", content, [tmp_path / "missing", tmp_path])
+        assert (found, found.encoded(), len(rewritten)) == (expected, expected.encoded(), rewrites)
 
 
 def test_unresolved_symbol_is_reported():

@@ -18,12 +18,12 @@ from wetware.wasm.linking.shared_library import FUNCTION, GLOBAL, I32
 from wetware.wasm.loading.binary import leb, signed_leb
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterator
 
     from wetware.wasm.linking.relocations import Pointer
     from wetware.wasm.linking.shared_library import SharedLibrary
 
-__all__ = ["adapt_functions", "find_mismatches"]
+__all__ = ["adapt_functions"]
 
 _PARAMETER_COUNTS: Final = {0x1: 2, 0x3: 3, 0x4: 2, 0x8: 2, 0x80: 3, 0x82: 4, 0x282: 5}
 """The number of parameters of a method, keyed by its calling convention flags."""
@@ -102,7 +102,7 @@ def _signature(parameters: int) -> bytes:
     return b"\x60" + leb(parameters) + bytes([I32]) * parameters + b"\1" + bytes([I32])
 
 
-def find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
+def _find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
     """Return the function pointers that point to a function of the wrong type.
 
     Each is returned as (address, function, number of arguments).
@@ -120,16 +120,13 @@ def find_mismatches(library: SharedLibrary) -> list[tuple[int, int, int]]:
     return found
 
 
-def adapt_functions(library: SharedLibrary, mismatches: Iterable[Sequence[int]] | None = None) -> int:
-    """Add an adapter for each function pointer that has the wrong type. Return the number of adapters.
-
-    `mismatches` is the result of `find_mismatches`, if that is already known.
-    """
+def adapt_functions(library: SharedLibrary) -> int:
+    """Add an adapter for each function pointer that has the wrong type. Return the number of adapters."""
     places: dict[tuple[int, int], int] = {}
     stores = bytearray()
     bases = {each.name: leb(index) for index, each in enumerate(library.imported(GLOBAL))}
     imported = len(library.imported(FUNCTION))
-    for slot, function, parameters in find_mismatches(library) if mismatches is None else mismatches:
+    for slot, function, parameters in _find_mismatches(library):
         wanted, count = _signature(parameters), library.type_of(function)[1]
         if (function, parameters) not in places:
             places[function, parameters] = len(library.elements)

@@ -9,15 +9,16 @@ Source: the component model's binary format (github.com/WebAssembly/component-mo
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, TypedDict
+from typing import TYPE_CHECKING, Final
 
 from blake3 import blake3
 
 from wetware.wasm.component.index_spaces import CORE_INSTANCE, CORE_MODULE, IndexSpaces, section
-from wetware.wasm.linking.adapters import adapt_functions, find_mismatches
+from wetware.wasm.linking.adapters import adapt_functions
 from wetware.wasm.linking.exceptions import convert_legacy_exceptions
 from wetware.wasm.linking.layout import ADDRESSES_MODULE, INTERPRETER, Interpreter, Layout, is_needed
 from wetware.wasm.linking.setup import addresses_module, initializer_module
@@ -29,7 +30,7 @@ from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-__all__ = ["Analysis", "Linked", "analyse", "analysis_key", "link", "linker_digest", "main_module"]
+__all__ = ["Linked", "link", "linker_digest", "main_module", "prepared_files"]
 
 _INSTANCE_SORT: Final = 0x12
 _SUPPORT, _LIBCXX = "support", "libcxx"
@@ -73,52 +74,42 @@ def linker_digest() -> bytes:
     return blake3(_LINKER_VERSION + _support_library(_SUPPORT) + _support_library(_LIBCXX)).digest()
 
 
-class Analysis(TypedDict):
-    """The rewrites that a library needs.
-
-    The analysis is slow, so wetware's optional packages (extras) include precomputed results.
-
-    Attributes:
-        legacy_exceptions: Whether the library uses the legacy encoding of exceptions.
-        mismatches: The result of `find_mismatches`.
-    """
-
-    legacy_exceptions: bool
-    mismatches: Sequence[Sequence[int]]
+def _prepared_name(content: bytes) -> str:
+    return f"{blake3(content).update(_LINKER_VERSION).hexdigest()}.prepared"
 
 
-def analysis_key(content: bytes) -> str:
-    """Return the name under which `link` looks for a library's analysis."""
-    return blake3(content).update(_LINKER_VERSION).hexdigest()
-
-
-def analyse(name: str, content: bytes) -> Analysis:
-    """Find the rewrites that a library needs. Raises the errors of `link`."""
+def _prepare(name: str, content: bytes, folders: Sequence[Path] = ()) -> SharedLibrary:
+    """Parse and rewrite a library, unless one of `folders` has the result."""
+    file_name = _prepared_name(content)
+    for folder in folders:
+        with contextlib.suppress(OSError, ValueError):  # these files only save time
+            return SharedLibrary.load(name, (folder / file_name).read_bytes())
     library = SharedLibrary.read(name, content)
-    bodies = list(library.bodies)
     convert_legacy_exceptions(library)
-    return Analysis(legacy_exceptions=library.bodies != bodies, mismatches=find_mismatches(library))
+    adapt_functions(library)
+    export_start_without_zeroing(library)
+    add_stack_checks(library)
+    return library
+
+
+def prepared_files(libraries: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Rewrite libraries and the support libraries in advance. Return the files that `link` looks for.
+
+    Rewriting scans all code, which takes seconds for a large package. Raises the errors of `link`.
+    """
+    everything = {name: _support_library(name) for name in (_SUPPORT, _LIBCXX)} | dict(libraries)
+    return {_prepared_name(content): _prepare(name, content).dump() for name, content in everything.items()}
 
 
 def _prepare_libraries(
-    interpreter: Interpreter, contents: Mapping[str, bytes], analyses: Mapping[str, Analysis]
+    interpreter: Interpreter, contents: Mapping[str, bytes], folders: Sequence[Path]
 ) -> list[SharedLibrary]:
-    """Parse and rewrite libraries.
-
-    The returned list has the required support libraries first, followed by the libraries in `contents`.
-    """
-    libraries = [SharedLibrary.read(_SUPPORT, _support_library(_SUPPORT))]
-    libraries += (SharedLibrary.read(name, content) for name, content in contents.items())
-    libcxx = SharedLibrary.read(_LIBCXX, _support_library(_LIBCXX))
-    if is_needed(libcxx, interpreter, libraries):
-        libraries.insert(1, libcxx)
-    for library in libraries:
-        known = analyses.get(analysis_key(contents.get(library.name, b"")))
-        if known is None or known["legacy_exceptions"]:
-            convert_legacy_exceptions(library)
-        adapt_functions(library, None if known is None else known["mismatches"])
-        export_start_without_zeroing(library)
-        add_stack_checks(library)
+    """Return the required support libraries, followed by the libraries in `contents`."""
+    libraries = [_prepare(_SUPPORT, _support_library(_SUPPORT), folders)]
+    libraries += (_prepare(name, content, folders) for name, content in contents.items())
+    libcxx = _support_library(_LIBCXX)
+    if is_needed(SharedLibrary.read(_LIBCXX, libcxx, interface=True), interpreter, libraries):
+        libraries.insert(1, _prepare(_LIBCXX, libcxx, folders))
     return libraries
 
 
@@ -126,7 +117,7 @@ def link(
     component: Buffer,
     interpreter: Interpreter,
     libraries: Mapping[str, bytes],
-    analyses: Mapping[str, Analysis] | None = None,
+    prepared: Sequence[Path] = (),
 ) -> Linked:
     """Link libraries to an interpreter, together with the support libraries.
 
@@ -134,15 +125,14 @@ def link(
         component: The interpreter's component.
         interpreter: The interface of its core module.
         libraries: The libraries by name. A library's name is also the path that is passed to `dlopen`.
-        analyses: Trusted results of `analyse`, by `analysis_key`. Passing them is optional, and only saves
-            time.
+        prepared: Trusted folders with results of `prepared_files`. They only save time.
 
     Raises:
         UnlinkableError: A library has an unsupported structure, or an unresolved symbol.
         LocalError: A library is corrupt.
     """
     data = view_of(component)
-    layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, analyses or {}))
+    layout = Layout(interpreter, _prepare_libraries(interpreter, libraries, prepared))
     opening, behind, table = initializer_module(layout)
     memory = bytearray(layout.memory - interpreter.memory)
     for library in layout.libraries:

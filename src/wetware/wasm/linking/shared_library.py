@@ -11,7 +11,8 @@ Source: WebAssembly core specification 3.0, chapter 5; WebAssembly/tool-conventi
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+import marshal
+from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import LocalError
@@ -46,6 +47,8 @@ _INTERFACE_SECTIONS: Final = frozenset((_TYPE, _IMPORT, _FUNCTION, _TAG, _GLOBAL
 _DYLINK_SIZES, _DYLINK_IMPORTS = 1, 4
 _WEAK_FLAG: Final = 1
 _GLOBAL_GET, _I32_CONST, _I32_ADD, _END = 0x23, 0x41, 0x6A, 0x0B
+_MARSHAL_VERSION: Final = 2
+"""Every supported Python reads this version, and its output does not depend on reference counts."""
 _MAX_NAME: Final = 100_000
 _MAX_BYTES: Final = 1 << 30
 """The maximum memory size and number of table elements that a library may request."""
@@ -81,6 +84,7 @@ class SharedLibrary:
         elements: The functions that the library puts into the table.
         bodies: The code of each function that the library defines.
         data: The data segments, as (offset, bytes) pairs.
+        code_bytes: The size of the code section that was read.
     """
 
     name: str
@@ -97,6 +101,7 @@ class SharedLibrary:
     elements: list[int] = field(default_factory=list)
     bodies: list[Buffer] = field(default_factory=list)
     data: list[tuple[int, Buffer]] = field(default_factory=list)
+    code_bytes: int = 0
 
     # --- reading
     @classmethod
@@ -112,12 +117,24 @@ class SharedLibrary:
         while cursor.pos < cursor.end:
             number, size = cursor.byte(), cursor.unsigned()
             content = Cursor(data, cursor.skip(size), cursor.pos, f"a section of {name}")
+            if number == _CODE:
+                library.code_bytes = size
             if not interface or number in _INTERFACE_SECTIONS:
                 library._section(number, content)
         if not library.memory[0] and library.data:
             raise library.unlinkable_error("it is not a shared library: it has no dylink.0 section")
         if not interface:
             library._check_indices()
+        return library
+
+    @classmethod
+    def load(cls, name: str, dumped: bytes) -> SharedLibrary:
+        """Restore a library from a trusted result of `dump`. Raises `ValueError` if that is incomplete."""
+        try:
+            library = cls(name, **marshal.loads(dumped))  # noqa: S302 - trusted, unlike the input of `read`
+        except (EOFError, TypeError) as error:
+            raise ValueError(f"the prepared form of {name} is corrupt") from error
+        library.imports = [Imported(*each) for each in library.imports]
         return library
 
     def _check_indices(self) -> None:
@@ -296,6 +313,11 @@ class SharedLibrary:
         return self.types.index(of)
 
     # --- writing
+    def dump(self) -> bytes:
+        """Serialize everything but the name, in a form that `load` reads without parsing."""
+        values = {each.name: getattr(self, each.name) for each in fields(self) if each.name != "name"}
+        return marshal.dumps(values | {"imports": list(map(tuple, self.imports))}, _MARSHAL_VERSION)
+
     def encoded(self) -> bytes:
         """Encode the module without its data segments, because the memory image already contains them."""
         imports = [

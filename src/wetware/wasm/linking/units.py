@@ -24,7 +24,7 @@ from wetware.wasm.linking.shared_library import (
     read_index,
 )
 from wetware.wasm.loading.binary import Buffer, leb, name_bytes, view_of
-from wetware.wasm.loading.module import ModuleInfo, read_module
+from wetware.wasm.loading.module import read_module
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -60,9 +60,9 @@ def units_of(component: Buffer) -> Units:
     modules: dict[str, bytes] = {}
     replaced: dict[int, list[Buffer]] = {}
     for index, place in enumerate(spaces.modules):
-        if place is not None and (info := read_module(contents[index])).code_bytes >= _MIN_UNIT_BYTES:
+        if place is not None and declared[index].code_bytes >= _MIN_UNIT_BYTES:
             name = f"module{index}"
-            kind = _interface(declared[index], info, sorted(used[index]))
+            kind = _interface(declared[index], contents[index], sorted(used[index]))
             described = b"\1\0" + name_bytes(name) + b"\0" + bytes([_MODULE_SORT]) + leb(len(modules))
             replaced[place.begin] = [*section(_CORE_TYPE_SECTION, b"\1" + kind), *section(IMPORT, described)]
             modules[name] = contents[index]
@@ -91,14 +91,18 @@ def _used_exports(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[in
     return used
 
 
-def _interface(module: SharedLibrary, info: ModuleInfo, exports: Iterable[str]) -> bytes:
+def _memory_or_table_type(sort: int, content: bytes) -> bytes:
+    """Return the type of a core module's exported memory or table. Libraries export neither."""
+    info = read_module(content)
+    if sort == MEMORY:
+        return bytes((MEMORY, 0)) + leb(max((each.minimum for each in info.memories), default=0))
+    return bytes((TABLE, 0x70, 0)) + leb(max((each.minimum for each in info.tables), default=0))
+
+
+def _interface(module: SharedLibrary, content: bytes, exports: Iterable[str]) -> bytes:
     """Return the type of a core module, with all its imports and the given exports."""
     types: dict[bytes, int] = {}
     declared: list[bytes] = []
-    others = {
-        MEMORY: bytes((MEMORY, 0)) + leb(max((each.minimum for each in info.memories), default=0)),
-        TABLE: bytes((TABLE, 0x70, 0)) + leb(max((each.minimum for each in info.tables), default=0)),
-    }
     globals_ = [*(each.description for each in module.imported(GLOBAL)), *module.globals]
 
     def function(kind: bytes) -> bytes:
@@ -120,7 +124,9 @@ def _interface(module: SharedLibrary, info: ModuleInfo, exports: Iterable[str]) 
             kind = function(module.type_of(index))
         elif sort == TAG:
             kind = bytes([TAG]) + function(module.tag_types()[index])
+        elif sort == GLOBAL:
+            kind = bytes([GLOBAL]) + globals_[index][:2]
         else:
-            kind = bytes([GLOBAL]) + globals_[index][:2] if sort == GLOBAL else others[sort]
+            kind = _memory_or_table_type(sort, content)
         declared.append(b"\3" + name_bytes(name) + kind)
     return b"\x50" + leb(len(declared)) + b"".join(declared)

@@ -4,7 +4,7 @@ Their distributions share the namespace package `wetware_data`; `native/data_pac
 
     wheels/          the guest wheels
     index/*.json     each wheel's dependencies, so that common requirements are resolved without pip
-    linking/*.json   the rewrites that each native module needs (`linking/linked_component.py`)
+    linking/         the native modules, rewritten for linking (`linking/linked_component.py`)
     code/            native code, named by the CID of its WebAssembly source
     bytecode/        compiled Python modules (`module_code.py`)
 
@@ -17,7 +17,7 @@ import json
 import re
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.python.wheels import WASI, normalized
 
@@ -34,7 +34,6 @@ __all__ = [
     "folder",
     "folders",
     "is_native_wheel",
-    "merged",
     "name_of",
     "resolve",
     "wheels",
@@ -87,7 +86,7 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     Return None if pip must resolve the requirements instead. That is the case if a package is not installed,
     or if a requirement is more complex than `name` or `name>=version`.
     """
-    installed, dependencies = wheels(), merged(INDEX)
+    installed, dependencies = wheels(), _dependencies()
     chosen: dict[str, Path] = {}
     pending = list(requirements)
     while pending:
@@ -103,10 +102,10 @@ def resolve(requirements: Iterable[str]) -> list[Path] | None:
     return sorted(chosen.values()) or None
 
 
-def merged(kind: str) -> dict[str, Any]:
-    """Return the union of the JSON objects in the folders `INDEX` or `LINKING`."""
-    found: dict[str, Any] = {}
-    for place in folders(kind):
+def _dependencies() -> dict[str, list[str]]:
+    """Return the dependencies of the installed wheels, by file name."""
+    found: dict[str, list[str]] = {}
+    for place in folders(INDEX):
         for path in place.glob("*.json"):
             try:
                 found |= json.loads(path.read_bytes())

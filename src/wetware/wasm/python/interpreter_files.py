@@ -155,7 +155,7 @@ def write_linked(path: Path, base: Path, libraries: Mapping[str, bytes]) -> Unit
     interpreter = Interpreter(
         *(interface, symbols["addresses"], symbols["places"], parts.image.size, largest.minimum)
     )
-    linked = link(source, interpreter, libraries, data_package.merged(data_package.LINKING))
+    linked = link(source, interpreter, libraries, data_package.folders(data_package.LINKING))
     content = bytearray(base.with_suffix(".image").read_bytes()) + linked.memory
     content.extend(bytes(-len(content) % _PAGE))
     write_atomically(path.with_suffix(".image"), content)
