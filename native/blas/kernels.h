@@ -11,7 +11,7 @@
 
 namespace {
 
-#define UNROLLED _Pragma("GCC unroll 8")
+#define UNROLLED _Pragma("GCC unroll 16")
 
 template <class T> struct Simd {
   typedef T Vector __attribute__((vector_size(16), aligned(sizeof(T)), may_alias));
@@ -125,7 +125,7 @@ template <class T> void gemv(int m, int n, T alpha, Matrix<T> a, Strided<T> x, S
 constexpr int TILE_COLUMNS = 4, BLOCK_ROWS = 128, BLOCK_DEPTH = 256, BLOCK_COLUMNS = 512;
 template <class T> constexpr int TILE_ROWS = 2 * Simd<T>::LANES;
 // The engine checks for preemption at each loop iteration, and spills all sums to the stack to do so.
-constexpr int STEPS_PER_ITERATION = 4;
+constexpr int STEPS_PER_ITERATION = 16;
 // Below this many multiplications, packing costs more than it saves.
 constexpr int MIN_PACKED_PRODUCT = 512;
 
@@ -194,15 +194,15 @@ template <class T> void add_tile(int rows, int columns, T alpha, const T *tile, 
   }
 }
 
-// Copy `rows` x `depth` elements in strips of HEIGHT rows, padded with zeros to whole strips of `padded` columns.
-template <int HEIGHT, class T> void pack(int rows, int depth, int padded, Matrix<T> from, T *to) {
+// Copy `rows` x `depth` elements in strips of HEIGHT rows, padded with zeros to whole strips.
+template <int HEIGHT, class T> void pack(int rows, int depth, Matrix<T> from, T *to) {
   for (int i = 0; i < rows; i += HEIGHT) {
     int height = smaller(HEIGHT, rows - i), p = 0;
     if (height == HEIGHT)
       for (const T *at = &from(i, 0); p < depth; p++, at += from.column_step, to += HEIGHT)
         UNROLLED for (int r = 0; r < HEIGHT; r++) to[r] = at[r * from.row_step];
-    for (; p < padded; p++, to += HEIGHT)
-      for (int r = 0; r < HEIGHT; r++) to[r] = r < height && p < depth ? from(i + r, p) : 0;
+    for (; p < depth; p++, to += HEIGHT)
+      for (int r = 0; r < HEIGHT; r++) to[r] = r < height ? from(i + r, p) : 0;
   }
 }
 
@@ -211,7 +211,7 @@ template <class T> void gemm(int m, int n, int k, T alpha, Matrix<T> a, Matrix<T
   if (m == 0 || n == 0 || k == 0 || alpha == 0) return;
   if (c.row_step != 1 && c.column_step == 1) return gemm(n, m, k, alpha, b.transposed(), a.transposed(), c.transposed());
   if (m == 1) return gemv(n, k, alpha, b.transposed(), a.row(0), c.row(0));
-  int max_depth = round_up(smaller(k, BLOCK_DEPTH), STEPS_PER_ITERATION);
+  int max_depth = smaller(k, BLOCK_DEPTH);
   int a_size = round_up(smaller(m, BLOCK_ROWS), TILE_ROWS<T>) * max_depth;
   int b_size = round_up(smaller(n, BLOCK_COLUMNS), TILE_COLUMNS) * max_depth;
   bool worth_packing = n > 1 && double(m) * n * k >= MIN_PACKED_PRODUCT;
@@ -224,14 +224,13 @@ template <class T> void gemm(int m, int n, int k, T alpha, Matrix<T> a, Matrix<T
   for (int left = 0; left < n; left += BLOCK_COLUMNS)
     for (int p = 0; p < k; p += BLOCK_DEPTH) {
       int columns = smaller(BLOCK_COLUMNS, n - left), depth = smaller(BLOCK_DEPTH, k - p);
-      int padded = round_up(depth, STEPS_PER_ITERATION);
-      pack<TILE_COLUMNS>(columns, depth, padded, b.from(p, left).transposed(), packed_b);
+      pack<TILE_COLUMNS>(columns, depth, b.from(p, left).transposed(), packed_b);
       for (int top = 0; top < m; top += BLOCK_ROWS) {
         int rows = smaller(BLOCK_ROWS, m - top);
-        pack<TILE_ROWS<T>>(rows, depth, padded, a.from(top, p), packed_a);
+        pack<TILE_ROWS<T>>(rows, depth, a.from(top, p), packed_a);
         for (int j = 0; j < columns; j += TILE_COLUMNS)
           for (int i = 0; i < rows; i += TILE_ROWS<T>) {
-            multiply_tile(padded, packed_a + i * padded, packed_b + j * padded, tile);
+            multiply_tile(depth, packed_a + i * depth, packed_b + j * depth, tile);
             add_tile(smaller(TILE_ROWS<T>, rows - i), smaller(TILE_COLUMNS, columns - j), alpha, tile, c.from(top + i, left + j));
           }
       }

@@ -40,6 +40,8 @@ INTERPRETER, ADDRESSES_MODULE = "interpreter", "places"
 _ENVIRONMENT, _ADDRESSES = "env", "GOT.mem"
 _NULL_POINTER_KEY: Final = "null pointer"
 _CONSTANT_I32_TYPE: Final = bytes((I32, 0))
+_MEMORY_TYPE: Final = b"\0\1"
+"""At least one page. If the memory could be empty, each bounds check would need a second branch."""
 _MAX_LISTED_SYMBOLS: Final = 8
 
 
@@ -159,7 +161,7 @@ class Layout:
             else:
                 found = INTERPRETER, each.name
                 # The memory and table sizes that the library requires are provided beforehand.
-                description = {TABLE: b"\x70\0\0", MEMORY: b"\0\0"}.get(each.kind, each.description)
+                description = {TABLE: b"\x70\0\0", MEMORY: _MEMORY_TYPE}.get(each.kind, each.description)
                 library.imports[index] = Imported(*found, each.kind, description)
             if found is None:
                 missing.add(each.name)

@@ -35,7 +35,7 @@ __all__ = ["Linked", "link", "linker_digest", "main_module", "prepared_files"]
 _INSTANCE_SORT: Final = 0x12
 _SUPPORT, _LIBCXX = "support", "libcxx"
 """The support libraries (`native/support.py`). The second is large, and is linked only if it is needed."""
-_LINKER_VERSION: Final = b"3"
+_LINKER_VERSION: Final = b"4"
 """Increment this when the linker's output changes, so that cached interpreters are linked again."""
 
 
