@@ -499,7 +499,7 @@ class Cluster:
             # duplicate key.
             if event.times > 1 and event.times.bit_count() == 1:
                 log.warning(
-                    "another node uses the key of this one (%s): stop it, or give it a key of its own",
+                    "another node uses the same key as this node (%s): stop it, or give it a key of its own",
                     self.me,
                 )
 

@@ -129,7 +129,7 @@ async def test_duplicate_node_key_is_logged(place, caplog):
     first = await place.start(**alone())
     twins = [await place.start(**alone(key=key, peers=[first.address])) for _ in range(2)]
     await until(lambda: all(twin.times_superseded > 1 for twin in twins))
-    assert f"another node uses the key of this one ({key.peer})" in caplog.text
+    assert f"another node uses the same key as this node ({key.peer})" in caplog.text
 
 
 async def test_membership_converges_after_a_partition_heals(place):

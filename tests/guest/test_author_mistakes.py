@@ -381,8 +381,8 @@ def test_module_built_for_another_host_is_explained(tmp_path, text):
     [
         ("app.wasm", "import sys\nprint(1)\n", "Python source; give it a name that ends in .py", ""),
         ("app.wasm", "#!/usr/bin/env python3\nx = 1\n", "Python source; give it a name that ends in .py", ""),
-        ("x.c", "#include <stdio.h>\n", "C source; `ww build` makes a program of it", "ww build x.c"),
-        ("x.go", "package main\n", "Go source; `ww build` makes a program of it", "ww build x.go"),
+        ("x.c", "#include <stdio.h>\n", "C source; compile it with `ww build`", "ww build x.c"),
+        ("x.go", "package main\n", "Go source; compile it with `ww build`", "ww build x.go"),
         ("x.rs", "fn main() {}\n", "Rust source; build it with cargo build --target wasm32-wasip1", ""),
         (
             "x.wasm",

@@ -115,9 +115,9 @@ class _MetricsServer(HttpServer):
             Metric("processes_max", "Maximum number of live processes.", info.max_processes),
             Metric("process_exits_total", "Processes that have ended.", by_reason, "reason"),
             Metric("memory_bytes", "Size of the memories and tables of all processes.", info.memory),
-            Metric("memory_max_bytes", "Maximum size of those memories and tables.", info.max_memory),
+            Metric("memory_max_bytes", "Memory limit of all processes together.", info.max_memory),
             Metric(
-                "cluster_nodes", "Nodes that this one sees, including itself.", len(self._cluster.members())
+                "cluster_nodes", "Nodes in the cluster, as this node sees it.", len(self._cluster.members())
             ),
             Metric("event_loop_lag_seconds", "Delay of a timer on the node's event loop.", self._lag),
         ]

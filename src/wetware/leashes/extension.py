@@ -69,7 +69,9 @@ class LeashExtension(Extension):
         return [
             Metric("leash_approvals_open", "Calls on this node that wait for approval.", len(asked)),
             Metric(
-                "leash_oldest_approval_age_seconds", "Age of the oldest of those.", now - min([now, *asked])
+                "leash_oldest_approval_age_seconds",
+                "Age of the oldest pending approval.",
+                now - min([now, *asked]),
             ),
         ]
 

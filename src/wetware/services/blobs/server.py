@@ -55,7 +55,7 @@ PAGE_SIZE: Final = 1000
 MAX_TRANSFERS_PER_ACCOUNT: Final = 4
 """The maximum number of concurrent transfers per account. Further ones wait."""
 _UPLOAD_QUOTA: Final = "uploads of blobs"
-_DIRECTORY_QUOTA: Final = "directories of blobs that are held"
+_DIRECTORY_QUOTA: Final = "open blob directories"
 _NODE_LIMITS: Final = {_UPLOAD_QUOTA: 256, _DIRECTORY_QUOTA: 1024}
 _ACCOUNT_LIMITS: Final = {_UPLOAD_QUOTA: 32, _DIRECTORY_QUOTA: 256}
 PROGRESS_INTERVAL_SECONDS: Final = 0.2

@@ -382,7 +382,7 @@ class IsolatedGuest:
 
     def on_protocol_error(self, error: Exception) -> None:
         """End the guest, because its worker has violated the protocol."""
-        self._reported_reason = Trapped(f"its worker was taken over, or is broken: {error}")
+        self._reported_reason = Trapped(f"its worker violated the protocol: {error}")
         self.end(self._reported_reason)
         self._finish()
 

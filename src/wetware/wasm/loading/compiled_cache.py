@@ -152,7 +152,7 @@ class CompiledCache:
                 else:
                     scratch.write_bytes(compiled)
             except OSError as error:
-                _log.warning("a compiled program is not cached: %s", error.strerror or error)
+                _log.warning("cannot cache a compiled program: %s", error.strerror or error)
                 return None
             return self.adopt(key, scratch)
 
@@ -197,7 +197,7 @@ class CompiledCache:
             self._prune(size + _TRAILER_SIZE)
             scratch.replace(path)
         except OSError as error:
-            _log.warning("a compiled program is not cached: %s", error.strerror or error)
+            _log.warning("cannot cache a compiled program: %s", error.strerror or error)
             return None
         return path
 
@@ -225,7 +225,7 @@ class CompiledCache:
                 return "it is not a regular file"
             shared = found.st_mode & 0o022 and not in_private_volume(path)
             if hasattr(os, "geteuid") and (found.st_uid != os.geteuid() or shared):
-                return "others could have written it"
+                return "other users could have modified it"
             size = found.st_size - _TRAILER_SIZE
             if size <= 0:
                 return "it is cut short"

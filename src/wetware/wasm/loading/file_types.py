@@ -32,8 +32,8 @@ _TEXTS: Final = (
     ),
     (r"\A#!.*python", _PYTHON),
     (r"\A#!", "a script; give a WebAssembly program, or a Python program"),
-    (r"^\s*#\s*include\s*[<\"]|^(int|void) main\s*\(", "C source; `ww build` makes a program of it"),
-    (r"^package \w+\s*$", "Go source; `ww build` makes a program of it"),
+    (r"^\s*#\s*include\s*[<\"]|^(int|void) main\s*\(", "C source; compile it with `ww build`"),
+    (r"^package \w+\s*$", "Go source; compile it with `ww build`"),
     (r"^(pub )?fn \w+\(|^use \w+::", "Rust source; build it with cargo build --target wasm32-wasip1"),
     (r"^(from [\w.]+ )?import [\w.]+( as \w+)?|^(async )?def \w+\(|^print\(|^if __name__ ==", _PYTHON),
 )
