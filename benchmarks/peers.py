@@ -165,9 +165,10 @@ def nats(sides):
 def remote(report, quick):
     with Sides() as sides:
         sides.epmd()
-        ours, beam = sides.python("cluster"), sides.beam("one")
+        ours, local, beam = sides.python("cluster"), sides.python("ours"), sides.beam("one")
         ways = {
-            "ours, the node connected to": lambda: ours.ask("here 100"),
+            "ours, the node connected to": lambda: ours.ask("here 300"),
+            "ours, a local spawn": lambda: local.ask("spawn 300"),
             "ours, another, through it": lambda: ours.ask("there 100"),
         }
         if beam is not None:

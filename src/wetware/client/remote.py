@@ -33,8 +33,9 @@ from wetware.capnp.client import Client
 from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.exceptions import MAX_REASON, DisconnectedError, UnimplementedError
 from wetware.client.old_nodes import check_limits, check_revision
-from wetware.client.remote_process import RemoteProcess
+from wetware.client.remote_process import RemoteProcess, Started
 from wetware.client.remote_site import RemoteSite
+from wetware.client.slow_requests import wait_while_alive
 from wetware.cluster.keys.identity import PeerId
 from wetware.errors import LocalError, NodeLostError, OutcomeUnknownError, RemoteError
 from wetware.process.reasons import NodeLost, Shutdown
@@ -305,19 +306,17 @@ class RemoteNode(RemoteWorkMethods):
         answer = self.executor.spawn(request=request)
         promised = answer.process
         try:
-            if request.isolated or soon:
-                begun = await self.ask_patiently(await_or_undo(answer, promised.kill))
-                if request.isolated and not begun.isolated:
-                    raise LocalError(
-                        f"{self.name} is too old to isolate programs in operating-system processes"
-                    )
-                if begun.end.info.cid:
-                    from wetware.sandbox.running import EndedRun  # imports the engine
+            begun = await self.ask_patiently(await_or_undo(answer, promised.kill))
+            if request.isolated and not begun.isolated:
+                raise LocalError(f"{self.name} is too old to isolate programs in operating-system processes")
+            if soon and begun.end.info.cid:
+                from wetware.sandbox.running import EndedRun  # imports the engine
 
-                    ended = info_of(begun.end.info)
-                    return EndedRun(ended, bytes(begun.end.stdout), bytes(begun.end.stderr))
-            info = await self.ask_patiently(promised.info())
-            spawned = RemoteProcess(self, promised, info_of(info.info))
+                return EndedRun(info_of(begun.end.info), bytes(begun.end.stdout), bytes(begun.end.stderr))
+            if begun.has_started:
+                spawned = RemoteProcess(self, promised, Started.read(begun.started, self.peer))
+            else:  # an older node
+                spawned = await self._process(promised)
             if (usage := spec.get("usage")) is not None:
                 spawned.count_in(usage)
             if link is not None:
@@ -496,16 +495,12 @@ class RemoteNode(RemoteWorkMethods):
 
         The wait continues for as long as the node still answers other requests.
         """
-        waited, asked = 0.0, asyncio.ensure_future(question)
-        try:
-            while not (await asyncio.wait([asked], timeout=self.timeout))[0]:
-                waited += self.timeout
-                with contextlib.suppress(RemoteError):  # "no such process" also proves that the node is alive
-                    await self.ask(self.executor.find(pid=0))
-                log.info("%s is still preparing the program after %.0f s", self.name, waited)
-            return await asked
-        finally:
-            asked.cancel()
+        return await wait_while_alive(question, self.timeout, self._check_alive)
+
+    async def _check_alive(self, waited: float) -> None:
+        with contextlib.suppress(RemoteError):  # "no such process" also proves that the node is alive
+            await self.ask(self.executor.find(pid=0))
+        log.info("%s is still preparing the program after %.0f s", self.name, waited)
 
     async def _process(self, capability: ProcessClient) -> RemoteProcess:
         """Wrap a process capability, which may still be a promise. This takes one round trip."""

@@ -4,7 +4,8 @@ Invariants:
 
 1. A lost connection counts as an exit: `monitor` and `wait` report `NodeLost`. All other methods raise
    `BrokenError` (test_lost_node_ends_waits_with_node_lost).
-2. Concurrent waiters share one request to the node (test_concurrent_waiters_share_one_monitor).
+2. Concurrent waiters share one request to the node (test_concurrent_waiters_share_one_monitor). No request
+   is needed for a process that had exited when the node answered its spawn.
 
 Tests: `tests/client/test_remote.py`.
 """
@@ -12,7 +13,7 @@ Tests: `tests/client/test_remote.py`.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from wetware.capnp.rpc.exceptions import DisconnectedError
 from wetware.errors import ClosedError
@@ -20,16 +21,33 @@ from wetware.process.reasons import NodeLost
 from wetware.spawn.process import ProcessHandle
 from wetware.spawn.process_info import info_of, reason_of
 from wetware.spawn.usage import RemoteUsage
+from wetware.wasm.loading.cid import Cid
 
 if TYPE_CHECKING:
     from wetware.client.remote import RemoteNode
     from wetware.client.remote_site import RemoteSite
     from wetware.process.reasons import ExitReason
+    from wetware.schema.core_capnp import Started as WireStarted
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.spawn.process_info import ProcessInfo
     from wetware.spawn.usage import Usage
 
-__all__ = ["RemoteProcess"]
+__all__ = ["RemoteProcess", "Started"]
+
+
+class Started(NamedTuple):
+    """The identity of a new process, and its exit reason if it had exited when its node responded."""
+
+    pid: int
+    cid: Cid
+    created: float
+    reason: ExitReason | None
+
+    @classmethod
+    def read(cls, wire: WireStarted, peer: str) -> Started:
+        """Decode the response of the node with this peer id."""
+        reason = reason_of(wire.reason, peer) if wire.has_reason else None
+        return cls(wire.pid, Cid(wire.cid), wire.time / 1000, reason)
 
 
 class RemoteProcess(ProcessHandle):
@@ -46,7 +64,7 @@ class RemoteProcess(ProcessHandle):
         site: the program's HTTP endpoint, if it was spawned with `serve`.
     """
 
-    def __init__(self, node: RemoteNode, capability: ProcessClient, info: ProcessInfo) -> None:
+    def __init__(self, node: RemoteNode, capability: ProcessClient, info: ProcessInfo | Started) -> None:
         super().__init__(capability, node.ask)
         self.node = node
         self.capability = self.client
@@ -55,6 +73,7 @@ class RemoteProcess(ProcessHandle):
         self.created = info.created
         self.reason: ExitReason | None = None
         self.site: RemoteSite | None = None
+        self._reported = info.reason if isinstance(info, Started) else None
         self._share: RemoteUsage | None = None
         self._end: asyncio.Task[ExitReason] | None = None
         self._waiting = 0
@@ -76,6 +95,9 @@ class RemoteProcess(ProcessHandle):
         Raises:
             LimitError: the process has too many monitors.
         """
+        if self._reported is not None and self._share is None:
+            self.reason = self._reported
+            return self.reason
         if self._end is None:
             self._end = asyncio.ensure_future(self._watch())
         end = self._end

@@ -34,7 +34,7 @@ from wetware.host.spawn_limits import effective_limits
 from wetware.process.entry import INIT_PID, Entry
 from wetware.schema.core_capnp import Executor_Server, Limits
 from wetware.services.volumes import local_volumes
-from wetware.spawn.process_info import info_fields
+from wetware.spawn.process_info import info_fields, reason_fields
 from wetware.spawn.wire import arguments_of, session_arguments
 from wetware.wasm.limits import DEFAULT
 from wetware.wasm.loading.cid import Cid
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from wetware.host.remote_nodes import RemoteNodes
     from wetware.host.spawn_plan import SpawnPlan
     from wetware.process.owner import Owner
-    from wetware.schema.core_capnp import MonitorHandler, Session, SpawnRequest
+    from wetware.schema.core_capnp import MonitorHandler, Session, SpawnRequest, Started_Fields
     from wetware.schema.process_capnp import BytecodeCache
     from wetware.schema.process_capnp import Process as ProcessClient
     from wetware.wasm.isolation.code import WorkerCode
@@ -353,7 +353,14 @@ class ExecutorFacade(Executor_Server):
         handler: MonitorHandler = request.monitor
         if handler:
             guests.watch(process, handler)
-        return {"process": ProcessFacade(self, process), "isolated": isolated is not None}
+        started: Started_Fields = {
+            "pid": process.pid,
+            "time": int(process.entry.created * 1000),
+            "cid": process.cid.binary,
+        }
+        if (reason := process.reason) is not None:
+            started["reason"] = reason_fields(reason)
+        return {"process": ProcessFacade(self, process), "isolated": isolated is not None, "started": started}
 
     async def prepare(self, *, cid: Any, source: BytecodeCache, context: Any) -> Any:
         try:

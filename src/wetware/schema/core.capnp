@@ -67,10 +67,11 @@ interface Executor {
   # Return the caller's session on another node. If the peer is this node, `self` is true and `session` is
   # null. `peerId` is either the 38-byte binary id or the text in `View.Record.peer`.
 
-  spawn @5 (request :SpawnRequest) -> (process :Process.Process, isolated :Bool, end :End);
+  spawn @5 (request :SpawnRequest) -> (process :Process.Process, isolated :Bool, end :End, started :Started);
   # Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
   # if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
-  # is set and the process ends quickly, `end` is returned instead of `process`.
+  # is set and the process ends quickly, `end` is returned instead of `process`. `started` accompanies
+  # `process`, and saves a call of `Process.info`; it is null from older nodes.
 
   find @6 (pid :UInt32) -> (process :Process.Process);
   # Return a live process that is visible to the caller.
@@ -194,6 +195,16 @@ struct SpawnRequest {
     listener @2;
     none @3;
   }
+}
+
+struct Started {
+  # The identity of a new process. The fields are those of `Process.Info`.
+
+  pid @0 :UInt32;
+  time @1 :Int64;
+  cid @2 :Data;
+  reason @3 :Process.ExitReason;
+  # Null unless the process has already exited and released its resources.
 }
 
 struct End {

@@ -279,19 +279,22 @@ class Executor_SpawnParams_Builder(Executor_SpawnParams, _rt.StructBuilder):
     __slots__ = ()
     init_request: _rt.InitStruct[SpawnRequest_Builder] = _rt.init("request")
 
-class Executor_SpawnResults(_rt.StructReader, size=(1, 2), id=0xe07113a66bea48db):
+class Executor_SpawnResults(_rt.StructReader, size=(1, 3), id=0xe07113a66bea48db):
     __slots__ = ()
     Builder: _rt.TypeAlias = "Executor_SpawnResults_Builder"
     process: _rt.Interface[process_capnp.Process, process_capnp.Process_Server] = _rt.at(0)
     isolated: _rt.Bool = _rt.at(0)
     end: _rt.Struct[End, End_Builder, End_Fields] = _rt.at(1)
     has_end = _rt.has("end")
+    started: _rt.Struct[Started, Started_Builder, Started_Fields] = _rt.at(2)
+    has_started = _rt.has("started")
     @staticmethod
     def new(**fields: _rt.Unpack[Executor_SpawnResults_Fields]) -> Executor_SpawnResults_Builder:
         return _rt.new_message(Executor_SpawnResults_Builder, fields)
 class Executor_SpawnResults_Builder(Executor_SpawnResults, _rt.StructBuilder):
     __slots__ = ()
     init_end: _rt.InitStruct[End_Builder] = _rt.init("end")
+    init_started: _rt.InitStruct[Started_Builder] = _rt.init("started")
 class Executor_SpawnResults_Pipeline(_rt.Pipeline):
     __slots__ = ()
     process: _rt.Pipelined[process_capnp.Process] = _rt.pipelined(0)
@@ -489,7 +492,8 @@ class Executor(_rt.Client, id=0x804fe3440f678ff3):
     def spawn(self, **params: _rt.Unpack[Executor_SpawnParams_Fields]) -> Executor_SpawnResults_Promise:
         """Run a program with POSIX-style arguments and only the resources that the request lists. `isolated` is true
         if it runs in its own operating-system process; nodes without that feature return false. If `request.soon`
-        is set and the process ends quickly, `end` is returned instead of `process`.
+        is set and the process ends quickly, `end` is returned instead of `process`. `started` accompanies
+        `process`, and saves a call of `Process.info`; it is null from older nodes.
         """
         ...
     @_rt.method(6)
@@ -745,6 +749,23 @@ class SpawnRequest_Pipeline(_rt.Pipeline):
     source: _rt.Pipelined[process_capnp.BytecodeCache] = _rt.pipelined(9)
     state: _rt.Pipelined[State] = _rt.pipelined(11)
 class SpawnRequest_Promise(SpawnRequest_Pipeline, _rt.PendingCall[SpawnRequest]): __slots__ = ()
+
+class Started(_rt.StructReader, size=(2, 2), id=0xea70e5eb35f41610):
+    """The identity of a new process. The fields are those of `Process.Info`."""
+    __slots__ = ()
+    Builder: _rt.TypeAlias = "Started_Builder"
+    pid: _rt.UInt32 = _rt.at(0)
+    time: _rt.Int64 = _rt.at(1)
+    cid: _rt.Data = _rt.at(0)
+    reason: _rt.Struct[process_capnp.ExitReason, process_capnp.ExitReason_Builder, process_capnp.ExitReason_Fields] = _rt.at(1, doc="""Null unless the process has already exited and released its resources.""")
+    has_reason = _rt.has("reason")
+    @staticmethod
+    def new(**fields: _rt.Unpack[Started_Fields]) -> Started_Builder:
+        return _rt.new_message(Started_Builder, fields)
+class Started_Builder(Started, _rt.StructBuilder):
+    __slots__ = ()
+    init_reason: _rt.InitStruct[process_capnp.ExitReason_Builder] = _rt.init("reason")
+class Started_Promise(_rt.PendingCall[Started]): __slots__ = ()
 
 class End(_rt.StructReader, size=(0, 3), id=0xfb569d6c3afde867):
     """The final state of a process, and its unread output."""
@@ -1053,7 +1074,7 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
     }, total=False)
     Executor_SpawnResults_Fields = _rt.TypedDict("Executor_SpawnResults_Fields", {
         "process": "process_capnp.Process | process_capnp.Process_Server | None", "isolated": "bool",
-        "end": "End | End_Fields",
+        "end": "End | End_Fields", "started": "Started | Started_Fields",
     }, total=False)
     Executor_FindParams_Fields = _rt.TypedDict("Executor_FindParams_Fields", {"pid": "int"}, total=False)
     Executor_FindResults_Fields = _rt.TypedDict("Executor_FindResults_Fields", {
@@ -1117,6 +1138,10 @@ if _rt.TYPE_CHECKING:  # structs as keywords and dictionaries
         "source": "process_capnp.BytecodeCache | process_capnp.BytecodeCache_Server | None",
         "dirs": "_rt.Iterable[SpawnRequest_Directory | SpawnRequest_Directory_Fields]", "numbered": "bool",
         "isolated": "bool", "soon": "bool", "state": "State | State_Server | None",
+    }, total=False)
+    Started_Fields = _rt.TypedDict("Started_Fields", {
+        "pid": "int", "time": "int", "cid": "_rt.Bytes",
+        "reason": "process_capnp.ExitReason | process_capnp.ExitReason_Fields",
     }, total=False)
     End_Fields = _rt.TypedDict("End_Fields", {
         "info": "process_capnp.Info | process_capnp.Info_Fields", "stdout": "_rt.Bytes",

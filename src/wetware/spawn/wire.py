@@ -36,6 +36,9 @@ _OUTPUTS: Final = {
     "pipe": SpawnRequest.Output.PIPE,
     "inherit": SpawnRequest.Output.INHERIT,
 }
+_OUTPUT_NAMES: Final = {output: name for name, output in _OUTPUTS.items()}
+_NO_GRANTS: Final = {"local": {"host": ""}}
+"""The arguments for a request without a session. The default of `local` would reveal the host name."""
 _CHANNELS: Final = {
     SpawnRequest.Channel.AUTOMATIC: "auto",
     SpawnRequest.Channel.STREAM: "stream",
@@ -80,14 +83,16 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
     """
     given, own = cast("dict[str, Any]", spec), spawner.session
     stdout, stderr = (_output(given.get(name, output), inherits=inherits) for name in ("stdout", "stderr"))
-    request = SpawnRequest.new(
-        name=given.get("name") or "",
-        args=list(given.get("args") or ()),
-        env=[{"name": name, "value": value} for name, value in (given.get("env") or {}).items()],
-        stdout=stdout,
-        stderr=stderr,
-        limits=_limits(given.get("limits")),
-    )
+    request = SpawnRequest.new(stdout=stdout, stderr=stderr)
+    # Empty fields stay null, which reads the same and takes no time to write or read.
+    if given.get("name"):
+        request.name = given["name"]
+    if given.get("args"):
+        request.args = list(given["args"])
+    if given.get("env"):
+        request.env = [{"name": name, "value": value} for name, value in given["env"].items()]
+    if limits := _limits(given.get("limits")):
+        request.limits = limits
     for name in given.keys() - _TRANSLATED_ARGUMENTS:
         if given[name] is not None and hasattr(SpawnRequest, name):
             setattr(request, name, capability_of(given[name]))
@@ -121,8 +126,8 @@ def new_request(spec: SpawnSpec, spawner: Spawner, *, output: str, inherits: boo
 
 
 def _output(kind: Any, *, inherits: bool) -> SpawnRequest.Output:
-    kinds = [name for name in _OUTPUTS if inherits or name != "inherit"]
-    if kind not in kinds:
+    if not isinstance(kind, str) or kind not in _OUTPUTS or (kind == "inherit" and not inherits):
+        kinds = [name for name in _OUTPUTS if inherits or name != "inherit"]
         raise LocalError(f"unsupported output {kind!r}; choose {' or '.join(map(repr, kinds))}")
     return _OUTPUTS[kind]
 
@@ -171,7 +176,7 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
         LocalError: A detached process requests a pipe, which would have no reader.
     """
     arguments: dict[str, Any] = {
-        **session_arguments(request.session),
+        **(session_arguments(request.session) if request.has_session else _NO_GRANTS),
         **{
             name: _detached_copy(value)
             for name in _PASS_THROUGH_ARGUMENTS
@@ -183,14 +188,14 @@ def arguments_of(request: SpawnRequest, inherited: Mapping[str, Any]) -> dict[st
         "channel": _CHANNELS.get(request.channel, "auto"),
         "numbered": request.numbered,
     }
-    if request.stdin == SpawnRequest.Input.PIPE:
+    if (stdin := request.stdin) == SpawnRequest.Input.PIPE:
         arguments["stdin"] = "pipe"
-    elif request.stdin == SpawnRequest.Input.CONTENT:
+    elif stdin == SpawnRequest.Input.CONTENT:
         arguments["stdin"] = bytes(request.stdin_content)
     for name, requested in (("stdout", request.stdout), ("stderr", request.stderr)):
-        if requested == SpawnRequest.Output.PIPE and request.detached:
+        kind = _OUTPUT_NAMES.get(requested, "null")
+        if kind == "pipe" and request.detached:
             raise LocalError("a detached process cannot pipe its output; capture it instead")
-        kind = next((kind for kind, output in _OUTPUTS.items() if output == requested), "null")
         arguments[name] = inherited[name] if kind == "inherit" else kind
     return arguments
 
