@@ -47,7 +47,8 @@ class Worker:
             self,
             PolitenessPolicy("test", delay=0.0, tries=3),
         )
-        self.colleagues.lost = self.crawling.lose
+        self.colleagues.on_disconnected = self.crawling.report_backups
+        self.colleagues.on_lost = self.crawling.report_death
 
     async def run(self):
         for other in self.world.all:
@@ -223,6 +224,12 @@ def survive(seed, pages=200):
 def test_crawl_is_complete_when_workers_die(seed):
     """Only results that were known to a dead worker alone are fetched again."""
     survive(seed)
+
+
+@pytest.mark.parametrize("seed", [20, 43])
+def test_backups_are_committed_when_a_worker_dies_just_after_an_interruption(seed):
+    """Seed 20 sends backups during the grace period; seed 43 spreads them over two workers."""
+    survive(seed, pages=400)
 
 
 @pytest.mark.nightly

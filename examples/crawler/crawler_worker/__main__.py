@@ -139,7 +139,8 @@ async def main(job: Job) -> None:
             PolitenessPolicy(job.domain, job.delay, job.tries),
         )
         agreement.changed = crawling.wake
-        colleagues.lost = crawling.lose
+        colleagues.on_disconnected = crawling.report_backups
+        colleagues.on_lost = crawling.report_death
         await host.provide(WorkerServer(node, frontier, colleagues))
         await colleagues.wait_for_all()
         results = Results(DATABASE)

@@ -112,7 +112,8 @@ class Crawling:
         self._begun = 0  # the number of reports started
         self._reported = 0.0  # when the last report was started
         self._done: defaultdict[str, set[int]] = defaultdict(set)  # fetched but not committed, by host
-        self._lost: list[Report] = []  # the results of dead workers
+        self._backups: list[Report] = []  # the results of disconnected workers, to be committed for them
+        self._dead: list[int] = []  # for the next report
         self._tried: Counter[int] = Counter()
         self._later: dict[int, float] = {}  # the retry time of each failed page
         self._rules: dict[str, Rules] = {}
@@ -141,7 +142,7 @@ class Crawling:
                 claims = self._frontier.claimable(self._number)[: _MAX_ACTIVE_HOSTS - len(self._hosts)]
                 now = self._clock()
                 is_tick = now >= next_tick
-                if is_tick or claims or self._lost or (self._results and self._is_late(now)):
+                if is_tick or claims or self._backups or self._dead or (self._results and self._is_late(now)):
                     self._reported = now
                     next_tick = now + TICK if is_tick else next_tick
                     await self._report(claims, tick=is_tick and self._leads())
@@ -162,20 +163,24 @@ class Crawling:
         """Return whether to report now, because others need links or this worker is idle."""
         return self._has_new_links or not self._hosts or now >= self._reported + _MAX_REPORT_INTERVAL_SECONDS
 
-    def lose(self, number: int, entrusted: Iterable[bytes]) -> None:
-        """Record that a worker has died, with the reports that it backed up here."""
-        results = [result for packed in entrusted for result in Report.unpack(packed).results]
-        self._lost.append(Report(number, results=results))
+    def report_backups(self, number: int, backups: Iterable[bytes]) -> None:
+        """Commit the reports that a disconnected worker backed up here, on its behalf."""
+        results = [result for packed in backups for result in Report.unpack(packed).results]
+        if results:
+            self._backups.append(Report(number, results=results))
+            self._news.set()
+
+    def report_death(self, number: int) -> None:
+        """Report that a worker has died, which releases its hosts."""
+        self._dead.append(number)
         self._news.set()
 
     async def _report(self, claims: list[str], *, tick: bool) -> None:
         results, self._results, self._has_new_links = self._results, [], False
-        lost, self._lost = self._lost, []
+        backups, dead, self._backups, self._dead = self._backups, self._dead, [], []
         self._begun += 1
-        for last_words in lost:
-            if last_words.results:
-                await self._commit(last_words)
-        dead = [one.worker for one in lost]
+        for backup in backups:
+            await self._commit(backup)
         await self._commit(Report(self._number, self._place, results, claims, dead, self._now(), tick))
         for result in results:
             self._done[self._frontier.pages[result.page].host].discard(result.page)

@@ -3,8 +3,9 @@
 Invariants:
 
 1. A worker that is unreachable for `_GRACE_SECONDS` counts as lost. A shorter interruption is ignored.
-2. A lost worker's backed-up reports are committed together with its loss, and no other worker reports the
-   loss earlier. Otherwise those pages would be fetched again.
+2. A worker's backed-up reports are committed as soon as its connection breaks, well before its loss is
+   reported. Otherwise those pages would be fetched again. Committing them together with the loss would not
+   suffice: after an interruption two workers can hold backups, and either may report the loss first.
 """
 
 import asyncio
@@ -39,7 +40,8 @@ class PeerWorkers:
 
     Attributes:
         finished: set when this worker has nothing left to do.
-        lost: called with a lost worker and the reports that it backed up with this one.
+        on_disconnected: called with a disconnected worker and the reports that it backed up with this one.
+        on_lost: called with a worker that stays unreachable.
     """
 
     def __init__(self, number: int, frontier: Frontier) -> None:
@@ -51,8 +53,10 @@ class PeerWorkers:
         self._watches: dict[int, asyncio.Task[None]] = {}
         self._met_all = asyncio.Event()
         self._entrusted: defaultdict[int, list[tuple[int, bytes]]] = defaultdict(list)
+        self._disconnected: set[int] = set()
         self.finished = asyncio.Event()
-        self.lost: Callable[[int, list[bytes]], None] = lambda *_: None
+        self.on_disconnected: Callable[[int, list[bytes]], None] = lambda *_: None
+        self.on_lost: Callable[[int], None] = lambda _: None
 
     # --- membership ---
     def meet(self, number: int, peer: Peer) -> None:
@@ -83,14 +87,19 @@ class PeerWorkers:
             with contextlib.suppress(WetwareError):
                 await peer.finished()
                 return
-            if await _is_responsive(peer, _GRACE_SECONDS):
-                continue
-            entrusted = [report for _, report in self._entrusted.pop(number, ())]
-            if not entrusted:
-                await asyncio.sleep(_GRACE_SECONDS)
-            if entrusted or self._frontier.members[number].lost_at is None:
-                self.lost(number, entrusted)
-            await _is_responsive(peer)
+            self._disconnected.add(number)
+            backups = [report for _, report in self._entrusted.pop(number, ())]
+            self.on_disconnected(number, backups)
+            if not await _is_responsive(peer, _GRACE_SECONDS):
+                if not backups:
+                    # If the lost worker was the Raft leader, its backups wait for an election. Their holder
+                    # goes first, because it reports the loss only after them.
+                    await asyncio.sleep(_GRACE_SECONDS)
+                # A committed backup counts as a sign of life, so its holder reports the loss in any case.
+                if backups or self._frontier.members[number].lost_at is None:
+                    self.on_lost(number)
+                await _is_responsive(peer)
+            self._disconnected.discard(number)
 
     # --- services between workers ---
     async def raft(self, number: int) -> Raft | None:
@@ -114,6 +123,10 @@ class PeerWorkers:
 
     def keep(self, number: int, begun: int, report: bytes) -> None:
         """Store a backup for a worker that has started `begun` reports, all but the last committed."""
+        if number in self._disconnected:
+            # The worker is back, but may die before `_watch` notices and could commit this backup.
+            self.on_disconnected(number, [report])
+            return
         needed = [(when, one) for when, one in self._entrusted[number] if when > begun - 2]
         self._entrusted[number] = [*needed, (begun, report)]
 
