@@ -59,7 +59,7 @@ def program(folder, requirements, source=""):
     return [wheel.name for wheel in build(path).wheels]
 
 
-def test_hints_and_extras_agree_with_the_recipes():
+def test_every_recipe_group_has_an_extra_that_the_install_hints_name():
     recipes = [each for each in read_recipes().values() if each.group]
     compiled = {each.name: each.group for each in recipes if each.kind != "wheel"}
     compiled.pop("numpy", None)  # the index has one too
@@ -108,7 +108,7 @@ def test_a_large_group_is_split_into_wheels_below_the_limit(tmp_path):
         (["lacking"], None),
     ],
 )
-def test_requirements_are_resolved_without_pip_only_if_the_extras_satisfy_them(
+def test_requirements_are_resolved_without_pip_only_if_the_installed_extras_satisfy_them(
     installed, requirements, expected
 ):
     found = data_package.resolve(requirements)
@@ -132,7 +132,7 @@ def test_missing_compression_package_is_an_error_only_if_explicitly_required(uni
         program(tmp_path, [COMPRESSION])
 
 
-def test_a_refusal_names_the_extra_that_has_the_package(uninstalled, tmp_path):
+def test_error_for_a_native_package_names_the_extra_that_provides_it(uninstalled, tmp_path):
     error = fetch._error_for_pip_failure("No matching distribution found for pandas>=2", [], tmp_path, [])
     assert str(error).startswith("pandas>=2 has native code: wetware[data] has it for the sandbox: ")
 

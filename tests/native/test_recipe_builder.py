@@ -100,7 +100,7 @@ def test_the_debian_mirror_comes_from_the_variable_or_from_apt(tmp_path, monkeyp
     assert downloads.debian_mirror() == "http://c.test/mirror"
 
 
-def test_a_patch_touches_only_its_files_and_a_failed_one_changes_nothing(tmp_path, workspace):
+def test_applying_a_patch_modifies_only_the_files_that_it_names(tmp_path, workspace):
     source = archive(workspace, "a", {"one.c": "one\n", "two.c": "two\n"})
     folder = write(tmp_path / "a", {"recipe.toml": HEAD + source, "files/extra.h": ""})
     tree = Tree(workspace, read_recipe(folder))
@@ -120,7 +120,7 @@ def test_a_patch_touches_only_its_files_and_a_failed_one_changes_nothing(tmp_pat
     assert (tree.source / "two.c").stat().st_mtime == 1
 
 
-def test_record_has_the_hash_and_size_of_every_file(tmp_path):
+def test_record_file_of_a_wheel_lists_the_hash_and_size_of_every_file(tmp_path):
     path = write_wheel(tmp_path, "a-1", "py3-none-any", {"a/b,c.py": b"x"}, {"METADATA": b"Name: a\n"})
     with zipfile.ZipFile(path) as wheel:
         rows = list(csv.reader(io.StringIO(wheel.read("a-1.dist-info/RECORD").decode())))

@@ -42,7 +42,7 @@ async def test_exit_reasons_are_reported(command_node, body, reason):
     assert await process.monitor() == reason
 
 
-async def test_process_can_be_killed_and_limited(command_node):
+async def test_process_ends_when_it_is_killed_or_reaches_its_deadline(command_node):
     program = await command_node.load(SPIN.encode())
     process = await command_node.spawn(program)
     process.kill()
@@ -61,7 +61,7 @@ async def test_memory_grows_only_to_its_limit(command_node):
     assert await process.monitor() == Exited(0)
 
 
-async def test_command_nodes_and_ordinary_nodes_cache_native_code_separately(tmp_path):
+async def test_native_code_is_cached_separately_for_a_node_in_command_mode(tmp_path):
     for command in (False, True, False, True):
         async with Node(command=command, cache_dir=tmp_path / "cache") as node:
             assert await (await node.spawn((START % "").encode())).wait() == 0

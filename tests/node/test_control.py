@@ -205,7 +205,7 @@ async def test_input_arriving_during_a_pause_is_kept(node):
     assert await process.wait() == 0
 
 
-async def test_pause_right_after_spawn_loses_nothing(node):
+async def test_no_output_is_lost_if_a_process_is_paused_right_after_it_is_spawned(node):
     """The pause may or may not take effect before the first instruction."""
     program = await node.load(saying("said\n"))
     for _ in range(50):
@@ -321,7 +321,7 @@ async def test_close_ends_all_running_processes():
         node.ps()
 
 
-async def test_spawn_during_close_is_refused_or_shut_down():
+async def test_process_spawned_while_the_node_closes_is_refused_or_shut_down():
     node = Node(runners=2)
     outcomes = []
 

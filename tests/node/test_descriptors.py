@@ -137,7 +137,7 @@ async def test_write_to_descriptor_3_reaches_the_session(run, dirs):
     assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
-async def test_accept_on_descriptor_3_reaches_the_session(run):
+async def test_sock_accept_succeeds_on_descriptor_3(run):
     for dirs in (False, True):
         steps = [(0, "sock_accept", 3, 0, 64), writing("opened"), (0, "fd_close", 3)]
         if dirs:
@@ -145,7 +145,7 @@ async def test_accept_on_descriptor_3_reaches_the_session(run):
         assert (await run(*steps, dirs=dirs))[0] == Exited(0)
 
 
-async def test_accept_reaches_the_session_after_the_descriptor_flags_were_read(run):
+async def test_sock_accept_succeeds_on_descriptor_3_after_its_flags_were_read_and_set(run):
     """Go guests do this with descriptor 3."""
     for dirs in (False, True):
         steps = [stat_of(3), (0, "fd_fdstat_set_flags", 3, 0), (0, "sock_accept", 3, 0, 64)]
@@ -165,7 +165,7 @@ async def test_file_opened_as_descriptor_3_is_not_the_session(run, tmp_path):
     assert (tmp_path / "sub" / "file").read_text() == "text"
 
 
-async def test_session_descriptor_is_distinguished_from_preopens(run):
+async def test_session_descriptor_has_a_preopen_name_only_if_directories_are_granted(run):
     """Every descriptor that `fd_prestat_get` knows needs a name, or Zig programs exit."""
     steps = [
         (0, "fd_prestat_get", 3, 1024),

@@ -61,7 +61,7 @@ async def ended(node, body, **options):
     return await process.monitor(), await process.stdout.read()
 
 
-def test_output_buffering_rewrite_is_idempotent_and_skips_modules_without_writes():
+def test_output_buffering_is_added_only_once_and_only_to_a_module_that_writes():
     before = writer("(call $lines (i32.const 9) (i32.const 1))")
     after = add_output_buffering(before)
     old, new = read_module(before), read_module(after)
@@ -79,7 +79,7 @@ async def test_all_output_arrives_in_order(node):
     )
 
 
-async def test_preemption_within_a_write_does_not_duplicate_output(node):
+async def test_output_is_not_duplicated_if_the_guest_is_preempted_during_a_write(node):
     process = await node.spawn(writer("(call $lines (i32.const 2000000) (i32.const 1))"), stdout="null")
     assert await process.monitor() == Exited(0)
     assert process.info().output == 10_000_000
@@ -169,7 +169,7 @@ async def test_guest_tampering_with_the_buffer_cannot_exceed_its_size(node):
         assert len(await process.stdout.read()) <= 5 * 9 + BUFFER_BYTES
 
 
-async def test_c_program_with_directories_has_the_same_output(node, tmp_path):
+async def test_c_program_prints_the_same_output_with_and_without_granted_directories(node, tmp_path):
     """With directories, the program's WASI calls take a different path, through the router."""
     program = build.c_program("lines")
     shared = await node.spawn(program, args=["1000"], stdout="capture")
@@ -178,7 +178,7 @@ async def test_c_program_with_directories_has_the_same_output(node, tmp_path):
     assert await shared.stdout.read() == await routed.stdout.read() != b""
 
 
-async def test_out_of_bounds_write_source_is_still_an_error(node):
+async def test_buffered_write_from_an_out_of_bounds_address_returns_an_error(node):
     body = """(call $lines (i32.const 9) (i32.const 1)) (i32.store (i32.const 32) (i32.const 200000))
         (if (i32.ne (call $line (i32.const 1)) (i32.const 21)) (then unreachable))
         (i32.store (i32.const 32) (i32.const 0)) (call $lines (i32.const 2) (i32.const 1))

@@ -100,14 +100,14 @@ ODD = [
 ]
 
 
-async def test_arguments_arrive_exactly(node, c_program):
+async def test_guest_receives_its_arguments_unchanged(node, c_program):
     process = await node.spawn(c_program("env_args"), name="", args=ODD, stdout="capture")
     assert await process.wait() == 0
     expected = "".join(f"arg {i}: {text}\n" for i, text in enumerate(["", *ODD]))
     assert (await process.stdout.read()).decode() == expected
 
 
-async def test_environment_arrives_exactly(node, c_program):
+async def test_guest_receives_its_environment_variables_unchanged(node, c_program):
     env = {f"NAME{i}": value for i, value in enumerate(ODD)} | {
         "ünï": "côdé",
         "lower": "case",
@@ -239,7 +239,7 @@ async def test_escaping_links_cannot_be_created(files, shared):
     assert not (shared.parent / "moved").exists()
 
 
-async def test_deleting_while_listing_removes_all_entries(files, shared):
+async def test_guest_can_delete_every_file_of_a_directory_while_listing_it(files, shared):
     for number in range(1500):
         (shared / f"file-with-a-name-{number}").touch()
     assert await files("list", "/data", dirs=[Dir(shared, "/data")]) == (
@@ -330,7 +330,9 @@ async def test_open_descriptors_are_limited(files, shared):
 
 
 @pytest.mark.parametrize("descriptors", [0, 3, 4, 2**31, 2**40])
-async def test_opening_a_file_succeeds_or_hits_the_descriptor_limit(files, shared, descriptors):
+async def test_opening_a_file_succeeds_only_if_the_descriptor_limit_is_high_enough(
+    files, shared, descriptors
+):
     reason, _ = await files(
         "read", "/data/file", dirs=[Dir(shared, "/data")], limits=Limits(descriptors=descriptors)
     )
@@ -371,7 +373,7 @@ async def test_non_unicode_path_cannot_be_granted(tmp_path):
         Dir(odd, "/data")
 
 
-async def test_deleted_directory_fails_the_spawn(node, c_program, tmp_path):
+async def test_spawn_fails_if_a_granted_directory_has_been_deleted(node, c_program, tmp_path):
     (tmp_path / "gone").mkdir()
     grant = Dir(tmp_path / "gone", "/data")
     (tmp_path / "gone").rmdir()

@@ -45,7 +45,7 @@ async def test_freed_memory_is_trimmed_after_a_burst(node, libc, monkeypatch):
         libc.free(last)
 
 
-async def test_closed_node_does_not_trim_the_heap(monkeypatch):
+async def test_closed_trimmer_does_not_trim_the_heap(monkeypatch):
     monkeypatch.setattr(heap, "TRIM_DELAY_SECONDS", 0.0)
     one = heap.HeapTrimmer()
     trimmed = []

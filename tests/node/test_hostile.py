@@ -153,7 +153,7 @@ async def test_iovecs_of_any_size_return_an_errno(node, name, count):
         assert reason in (Exited(abi.SUCCESS), Exited(abi.EFAULT)), (pointer, length)
 
 
-async def test_results_overlapping_their_iovecs_are_contained(node):
+async def test_read_or_write_whose_result_overwrites_its_iovec_does_not_harm_the_node(node):
     program = guest(
         """(i32.store (i32.const 0) (i32.const 0)) (i32.store (i32.const 4) (i32.const 16))
         (drop (call $fd_read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 4)))
@@ -287,7 +287,7 @@ async def test_bulk_memory_loop_hits_the_cpu_limit(node):
         "$clock_time_get (i32.const 0) (i64.const 0) (i32.const 0))",
     ],
 )
-async def test_host_call_loop_does_not_starve_other_guests(node, call):
+async def test_guests_that_call_the_host_in_a_loop_do_not_starve_another_guest(node, call):
     name = call.split()[0].strip("$)")
     program = await node.load(guest(f"(loop $e (drop (call {call}) (br $e))", name))
     crowd = [await node.spawn(program, stdout="null") for _ in range(8)]
@@ -376,7 +376,7 @@ async def test_exports_named_like_internal_counters_do_not_change_the_exit_reaso
             assert reason == expected or type(reason) is expected
 
 
-async def test_unusual_import_and_export_names_are_handled(node):
+async def test_unusual_names_are_accepted_in_exports_and_escaped_in_import_errors(node):
     """Names contain escapes, are empty, or are a kilobyte long."""
     for name in ("", "\\00", "\\1b[2J", "x" * 1000, "\\e2\\80\\ae"):
         assert await contained(node, guest("", before=f'(func (export "{name}"))')) == Exited(0)
@@ -403,7 +403,7 @@ async def test_start_function_can_call_wasi(node, name):
     assert await contained(node, program) == Exited(0)
 
 
-async def test_start_function_can_call_wasi_with_directories(node, tmp_path):
+async def test_start_function_can_call_wasi_when_directories_are_granted(node, tmp_path):
     """A start function runs only after file access is set up (see `test_outcomes.py`)."""
     program = guest(
         "", "fd_tell", before="(func $init (drop (call $fd_tell (i32.const 3) (i32.const 0)))) (start $init)"
@@ -425,7 +425,7 @@ async def test_recursive_host_calls_trap_or_hit_a_limit(node):
 
 
 @pytest.mark.parametrize("seed", range(30))
-async def test_mutated_modules_are_refused_or_end_normally(node, seed, wat_program):
+async def test_mutated_module_is_refused_or_ends_without_an_internal_error(node, seed, wat_program):
     rng = random.Random(seed)
     whole = wat_to_wasm(wat_program(rng.choice(["cat", "hello", "alloc", "sleep", "flood"])).read_bytes())
     for _ in range(20):

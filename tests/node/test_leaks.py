@@ -281,7 +281,7 @@ print("done")
     assert (done.returncode, done.stdout) == (0, b"done\n"), done.stderr.decode()[-3000:]
 
 
-def test_exceptions_in_finalizers_do_not_reach_a_host_call():
+def test_exception_in_a_finalizer_does_not_disturb_a_running_guest():
     done = run_python(
         """
 import asyncio, gc, sys
@@ -307,7 +307,7 @@ print("done")
     assert (done.returncode, done.stdout) == (0, b"done\n"), done.stderr.decode()[-3000:]
 
 
-def test_program_exits_without_closing_its_node():
+def test_host_program_can_exit_even_if_it_never_closes_its_node():
     """The event loop closes before the node. That is misuse, but must not hang."""
     done = run_python(
         """

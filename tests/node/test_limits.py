@@ -89,7 +89,7 @@ async def test_declared_minimum_memory_is_checked_at_spawn(node):
 
 
 @pytest.mark.parametrize("memory", [0, 1, PAGE - 1])
-async def test_program_without_memory_needs_no_memory_budget(node, memory):
+async def test_only_a_program_without_memory_runs_under_a_limit_below_one_page(node, memory):
     assert await end_of(node, EMPTY, Limits(memory=memory)) == Exited(0)
     with pytest.raises(LimitError):
         await node.spawn(guest(""), limits=Limits(memory=memory))
@@ -246,7 +246,7 @@ async def test_node_process_limit_is_enforced():
 
 
 @IN_THE_NODE
-async def test_reading_directories_is_charged_extra_memory_maps(node, tmp_path):
+async def test_process_that_can_list_directories_is_charged_for_extra_memory_maps(node, tmp_path):
     before, counted = MEMORY_MAP_BUDGET.used, []
     for function, dirs in (("fd_readdir", []), ("fd_read", [Dir(tmp_path)]), ("fd_readdir", [Dir(tmp_path)])):
         process = await node.spawn(guest(SLEEP_BODY, "poll_oneoff", function), dirs=dirs)

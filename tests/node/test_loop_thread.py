@@ -157,7 +157,7 @@ async def test_several_guest_host_round_trips_can_run_in_one_loop_iteration(node
     assert await process.monitor() == Killed()
 
 
-async def test_polling_guest_moves_to_the_loop_and_gets_replies(node):
+async def test_guest_that_polls_for_replies_is_moved_to_the_event_loop_thread(node):
     process = await node.spawn(LOOKING, raw=True, channel="stream")
     within = asyncio.Event()
 
@@ -173,7 +173,7 @@ async def test_polling_guest_moves_to_the_loop_and_gets_replies(node):
     assert await process.monitor() == Killed()
 
 
-async def test_reading_a_reply_byte_by_byte_counts_as_one_exchange():
+async def test_reading_a_reply_byte_by_byte_empties_the_reader_only_once():
     """Otherwise a guest's compute time would be divided by its number of reads, and look short."""
     reader = Reader(asyncio.get_running_loop())
     reader.put(bytes(30))
@@ -219,7 +219,7 @@ async def test_guest_on_the_loop_can_be_paused_and_killed(node):
         assert await peer.process.monitor() == Killed()
 
 
-async def test_many_guests_on_the_loop_keep_it_responsive(node):
+async def test_event_loop_stays_responsive_while_many_guests_run_on_it(node):
     """Fifty busy guests hold the loop only briefly, so other tasks still run."""
     peers = [await spawned(node) for _ in range(50)]
     running = True

@@ -152,7 +152,7 @@ NOTHING_TO_RUN = {
 
 
 @pytest.mark.parametrize("case", NOTHING_TO_RUN)
-async def test_invalid_program_is_refused_without_using_a_pid(node, case):
+async def test_invalid_program_is_refused_before_a_pid_is_allocated(node, case):
     program, error = NOTHING_TO_RUN[case]
     with pytest.raises(error) as caught:
         await node.spawn(program)
@@ -203,7 +203,7 @@ async def test_wasi_import_without_a_memory_is_refused(node):
     assert isinstance(await first_problem(node, program), MissingMemoryError)
 
 
-async def test_all_problems_are_reported(node):
+async def test_error_for_an_unrunnable_module_lists_all_of_its_problems(node):
     with pytest.raises(NotRunnableError, match=r"and 2 more") as caught:
         await node.spawn(b'(module (import "a" "b" (func)) (import "c" "d" (func)))')
     assert len(caught.value.problems) == 3

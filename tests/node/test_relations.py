@@ -111,7 +111,7 @@ async def test_normal_parent_exit_ends_its_children(node):
     assert await child.monitor() == Killed(by=parent.pid)
 
 
-async def test_unknown_parent_defaults_to_pid_1(node):
+async def test_process_spawned_with_an_unknown_parent_becomes_a_child_of_pid_1(node):
     for parent in (0, 1, 12345, 2**31):
         process = await node.spawn(SLEEPING, parent=parent)
         assert process.info().ppid == 1
@@ -129,7 +129,7 @@ async def test_find_returns_only_live_guest_processes(node):
     assert node.find(process.pid) is None
 
 
-async def test_info_describes_the_process(node):
+async def test_info_reports_the_name_arguments_state_and_usage_of_a_process(node):
     process = await node.spawn(saying("12345"), name="talker", args=["a", "b"], stdout="null")
     assert await process.wait() == 0
     info = process.info()
@@ -214,7 +214,7 @@ async def test_spawn_works_from_loop_callbacks(node):
     await finished
 
 
-async def test_spawn_near_the_recursion_limit_succeeds_or_is_refused(node):
+async def test_spawn_near_the_recursion_limit_succeeds_or_raises_recursion_error(node):
     """At any depth the node stays consistent, and every slice has enough stack to finish."""
     program = await node.load(saying("x"))
     for _ in range(5):

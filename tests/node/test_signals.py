@@ -69,7 +69,7 @@ def test_signal_handler_can_kill_a_process():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(30))
-def test_interrupts_at_random_moments_do_not_crash(seed):
+def test_sigint_at_random_moments_does_not_crash_the_host_program(seed):
     rng = random.Random(seed)
     process = start(rng.choice(["interrupt", "interrupt_raising"]))
     assert process.stdout.readline() == b"ready\n"

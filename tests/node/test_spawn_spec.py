@@ -30,7 +30,7 @@ async def test_unknown_limit_is_rejected(node):
 
 
 @pytest.mark.parametrize("as_mapping", [True, False])
-async def test_dirs_accepts_a_mapping_or_a_sequence(node, c_program, tmp_path, as_mapping):
+async def test_directories_can_be_given_as_a_mapping_or_as_a_sequence(node, c_program, tmp_path, as_mapping):
     (tmp_path / "note").write_text("x")
     dirs = {"/data": tmp_path} if as_mapping else [Dir(tmp_path, "/data")]
     process = await node.spawn(c_program("files"), args=["list", "/data"], dirs=dirs, stdout="capture")

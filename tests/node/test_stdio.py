@@ -109,7 +109,7 @@ def test_inherited_pipe_flags_are_not_changed():
         assert program.end() == (b"x\n", "same\n")
 
 
-def test_missing_host_stdio_is_reported():
+def test_inheriting_a_stream_that_the_host_program_has_closed_is_an_error():
     close = (
         "import os,sys; os.close(0); os.close(1); os.execv(sys.executable, [sys.executable, *sys.argv[1:]])"
     )
@@ -142,7 +142,7 @@ def blocked_outputs():
 
 
 @pytest.mark.parametrize("kind", ["pipe", "terminal", "socket"])
-def test_stalled_reader_blocks_only_its_writers(kind):
+def test_unread_stdout_blocks_only_the_processes_that_write_to_it(kind):
     for name, descriptor, ends in blocked_outputs():
         try:
             if name == kind:
@@ -181,7 +181,7 @@ def test_slowly_read_terminal_receives_all_output():
     assert received == (b"x" * 199 + b"\r\n") * 5000
 
 
-def test_closed_reader_gives_epipe():
+def test_guest_gets_epipe_when_the_reader_of_its_stdout_has_closed_the_pipe():
     reader, writer = os.pipe()
     with Program("broken", stdout=writer) as program:
         os.close(writer)
@@ -200,7 +200,7 @@ async def test_stdout_and_stderr_are_captured_separately(node, c_program):
     assert await process.stdout.read() == b""
 
 
-async def test_full_capture_keeps_the_tail_and_counts_dropped_bytes(node, c_program):
+async def test_capture_buffer_keeps_the_newest_output_and_counts_the_dropped_bytes(node, c_program):
     total = CAPTURE_BUFFER + 300_000
     process = await node.spawn(c_program("flood"), args=[str(total)], stdout="capture")
     assert await process.wait() == 0
@@ -297,7 +297,7 @@ async def test_refused_spawn_does_not_modify_output_files(node, tmp_path, why):
     assert old.read_bytes() == b"x"
 
 
-async def test_dangling_symlink_is_written_through(node, tmp_path):
+async def test_output_to_a_dangling_symlink_creates_its_target(node, tmp_path):
     (tmp_path / "link").symlink_to(tmp_path / "target")
     assert await (await node.spawn(saying("x"), stdout=tmp_path / "link")).wait() == 0
     assert (tmp_path / "target").read_bytes() == b"x"
@@ -312,7 +312,7 @@ async def test_device_is_refused_as_output(node):
 # --- stdin ---
 
 
-async def test_stdin_can_be_closed_or_bytes_and_stdout_can_be_discarded(node, c_program):
+async def test_guest_reads_the_bytes_given_as_stdin_and_its_stdout_can_be_discarded(node, c_program):
     for stdin, expected in (("closed", b""), (b"", b""), (b"some bytes", b"some bytes")):
         process = await node.spawn(c_program("cat"), stdin=stdin, stdout="capture")
         assert await process.stdout.read() == expected
@@ -421,7 +421,7 @@ async def test_many_iovecs_are_written_in_order(node):
     assert await process.stdout.read() == bytes(97 + i % 26 for i in range(100))
 
 
-async def test_flooding_leaves_the_loop_responsive(node):
+async def test_event_loop_stays_responsive_while_guests_flood_stdout(node):
     crowd = [await node.spawn(FLOODING, stdout="capture") for _ in range(4)]
     await until(lambda: all(process.stdout.dropped for process in crowd))
     await responsive()

@@ -82,7 +82,7 @@ async def test_zero_sleep_returns(node, nanoseconds):
 
 
 @pytest.mark.parametrize("nanoseconds", [-1, 2**63 - 1, 2**62, 10**18])
-async def test_maximum_sleep_does_not_affect_other_timers(node, nanoseconds):
+async def test_extremely_long_sleep_does_not_affect_other_timers(node, nanoseconds):
     """Preemption, deadlines and short sleeps keep working during a sleep of centuries."""
     forever = await node.spawn(sleeping(nanoseconds))
     await settled(forever, "waiting")
@@ -272,7 +272,7 @@ async def test_timer_heap_stays_bounded():
         assert size(clock) == 0, name
 
 
-async def test_ended_sleeping_processes_leave_the_timer_heap():
+async def test_timers_of_ended_processes_are_removed_from_the_timer_heap():
     clock = clock_at_rest()
     far = time.monotonic_ns() + 10**15
     for _ in range(10_000):
@@ -312,7 +312,7 @@ async def test_deadline_ends_a_process_in_any_state(node, way):
 
 
 @pytest.mark.parametrize("way", WAYS)
-async def test_deadline_runs_while_paused(node, way):
+async def test_paused_process_still_ends_at_its_deadline(node, way):
     program, stdin, _ = WAYS[way]
     process = await node.spawn(program, stdin=stdin, limits=Limits(deadline=0.05))
     process.pause()

@@ -69,7 +69,7 @@ async def test_total_cpu_limit_ends_the_subtree(node):
     assert await idle.monitor() == Killed(by=root.pid)
 
 
-async def test_cpu_time_of_ended_children_counts(node):
+async def test_cpu_time_of_ended_children_counts_toward_the_total_cpu_limit(node):
     root = await node.spawn(SLEEPING, limits=Limits(total_cpu=0.05))
     for _ in range(1000):
         if root.reason is not None or not root.entry.live:

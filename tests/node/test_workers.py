@@ -65,7 +65,7 @@ async def test_worker_crash_ends_only_its_guest(node, program):
     assert await (await node.spawn(exiting(5))).wait() == 5
 
 
-async def test_hung_worker_can_be_killed_and_timed_out(node):
+async def test_process_in_a_hung_worker_ends_when_it_is_killed_or_reaches_its_deadline(node):
     killed, late = await running(node, SPIN), await running(node, SPIN, limits=Limits(deadline=0.5))
     for process in (killed, late):
         os.kill(process.fiber.worker.pid, signal.SIGSTOP)

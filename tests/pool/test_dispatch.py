@@ -78,7 +78,7 @@ def test_node_capacity_follows_its_cpu_count():
     assert Story(node("a", 2, load=3), node("b", 2, load=0)).ask("xyz") == "x>b y>b z>b"
 
 
-def test_full_node_is_retried_when_it_has_capacity():
+def test_node_that_was_full_gets_runs_again_when_it_has_capacity():
     story = Story(node("a", 2))
     assert story.ask("vwx") == "v>a w>a x>a"
     assert story.refused("x") == ""
@@ -101,7 +101,7 @@ def test_run_that_never_started_does_not_count_as_an_attempt():
     assert story.lost("z", begun=True) == "z!lost"
 
 
-def test_lost_node_is_avoided_until_it_restarts():
+def test_lost_node_gets_no_runs_until_it_restarts_or_a_delay_has_passed():
     story = Story(node("a", server=1))
     assert story.ask("xyz", tries=9) == "x>a y>a"
     assert story.lost("x", begun=True) == ""

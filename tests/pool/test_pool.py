@@ -56,7 +56,7 @@ class Some:
         return await answer(source) if callable(answer) else answer
 
 
-async def test_possibly_started_run_is_retried_only_with_max_attempts():
+async def test_run_that_may_have_started_is_retried_only_if_max_attempts_allows_it():
     """A run that definitely did not start is always retried."""
     nodes = Some(a=NodeLostError("it is frozen", node="a"), b=7)
     with pytest.raises(NodeLostError, match="it is frozen"):

@@ -52,7 +52,7 @@ def test_nested_budget_is_bounded_by_the_outer_one():
     assert (outer.live, inner.live) == (3, 2)
 
 
-def test_spawn_is_refused_if_its_own_budget_allows_no_process():
+def test_spawn_is_refused_if_the_budget_of_the_new_process_allows_zero_processes():
     table = ProcessTable()
     with pytest.raises(LimitError, match="0 of 0 for the new process and its descendants"):
         table.handle(Spawn(budget=Budget(processes=0)))
@@ -91,7 +91,7 @@ def test_memory_is_charged_to_all_budgets_or_none():
     assert (outer.held, inner.held) == (40, 40)
 
 
-def test_cpu_time_is_still_counted_after_the_limit_is_exceeded():
+def test_charging_cpu_time_beyond_a_budget_reports_the_full_amount_used():
     outer, inner = Budget(cpu=2.0), Budget()
     assert charge_cpu((outer, inner), 2_000_000_000) is None
     assert charge_cpu((outer, inner), 500_000_000) == Limit("total-cpu", 2.5, 2.0)

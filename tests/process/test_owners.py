@@ -56,7 +56,7 @@ def test_descendants_inherit_the_owner():
     assert not owner.entries
 
 
-def test_a_retained_entry_does_not_keep_its_owner_alive():
+def test_table_entry_of_an_ended_process_drops_its_reference_to_the_owner():
     table = ProcessTable()
     entry = spawn(table, owner=Owner("somebody"))
     end(table, entry)

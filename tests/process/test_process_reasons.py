@@ -90,7 +90,7 @@ def test_every_exit_reason_is_in_the_table_of_codes():
     ],
     ids=str,
 )
-def test_reason_formats_as_text_and_json(reason, text, data):
+def test_exit_reason_can_be_formatted_as_text_and_as_json(reason, text, data):
     assert str(reason) == text
     assert reason.to_dict() == data
     assert json.loads(json.dumps(reason.to_dict())) == data

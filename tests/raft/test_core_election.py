@@ -24,7 +24,7 @@ def test_higher_term_makes_any_role_a_follower(role, kind):
     assert node.raw.lead == (2 if kind in (T.APP, T.HEARTBEAT) else 0)
 
 
-def test_a_message_of_a_lower_term_is_ignored():
+def test_a_message_from_an_earlier_term_is_ignored():
     node = Node(storage=storage_with((1,), term=5))
     node.step(T.APP, 2, term=3, index=1, log_term=1, entries=entries(2, 3), commit=2)
     assert (node.raw.term, node.raw.lead, node.log.last_index, node.log.committed) == (5, 0, 1, 0)
@@ -147,7 +147,7 @@ def test_a_granted_pre_vote_does_not_reset_the_timer():
     assert node.raw.role is Role.PRE_CANDIDATE
 
 
-def test_follower_responses_do_not_delay_heartbeats():
+def test_leader_sends_heartbeats_once_per_heartbeat_interval():
     node = Node(heartbeat_tick=3, election_tick=10)
     node.lead()
     node.tick(2)
@@ -158,7 +158,7 @@ def test_follower_responses_do_not_delay_heartbeats():
     assert [message.to for message in node.sent(T.HEARTBEAT)] == [2, 3]
 
 
-def test_new_leadership_resets_the_heartbeat_timer():
+def test_heartbeat_timer_restarts_when_a_node_becomes_leader_again():
     node = Node(heartbeat_tick=3)
     node.lead()
     node.tick(2)
@@ -174,7 +174,7 @@ def test_new_leadership_resets_the_heartbeat_timer():
 # --- asking for votes -------------------------------------------------------------------------------------
 
 
-def test_candidate_requests_votes_with_its_last_index_and_term():
+def test_vote_request_contains_the_last_log_index_and_term_of_the_candidate():
     node = Node(storage=storage_with((1, 1, 2), voters=(1, 2, 3, 4), learners=(5,), term=2))
     node.raw.campaign()
     requests = node.sent(T.VOTE)
@@ -281,7 +281,7 @@ def test_a_candidate_yields_to_a_leader_of_its_term():
         assert (node.raw.role, node.raw.lead, node.raw.term) == (Role.FOLLOWER, 3, 1)
 
 
-def test_candidate_processes_messages_from_the_leader_of_its_term():
+def test_candidate_accepts_appends_and_heartbeats_from_the_leader_of_its_term():
     node = Node()
     node.raw.campaign()
     node.step(T.APP, 3, entries=entries(1, 1), commit=1)
@@ -334,7 +334,7 @@ def test_a_repeated_request_gets_the_same_vote():
     assert [message.reject for message in node.sent(T.VOTE_RESP)] == [False, False]
 
 
-def test_node_with_a_known_leader_refuses_votes_in_that_term():
+def test_node_that_knows_the_leader_of_a_term_rejects_vote_requests_in_that_term():
     node = Node()
     node.step(T.HEARTBEAT, 2, term=1)
     node.step(T.VOTE, 3, term=1)
@@ -352,7 +352,7 @@ def test_a_vote_survives_a_restart():
     assert not again.sent(T.VOTE_RESP)[0].reject
 
 
-def test_vote_response_is_in_the_same_ready_batch_that_persists_the_vote():
+def test_vote_and_its_response_are_in_the_same_ready_batch():
     node = Node()
     node.step(T.VOTE, 2, term=1)
     ready = node.raw.ready()
@@ -369,7 +369,7 @@ def test_a_candidate_and_a_leader_refuse_votes_in_their_term():
         assert node.sent(T.VOTE_RESP)[-1].reject
 
 
-def test_longer_log_wins_between_dueling_candidates():
+def test_candidate_with_a_shorter_log_loses_to_one_with_a_longer_log():
     group = Group(1, 2, 3)
     group.elect(1)
     group.cut(3)
@@ -482,7 +482,7 @@ def test_a_pre_vote_needs_an_up_to_date_log():
     assert (answer.term, answer.reject) == (2, True)
 
 
-def test_partitioned_node_does_not_disrupt_the_leader_with_pre_vote():
+def test_pre_vote_keeps_a_partitioned_node_from_disrupting_the_leader():
     group = Group(1, 2, 3, pre_vote=True, check_quorum=True)
     leader = group.elect(1)
     group.cut(3)
@@ -564,7 +564,7 @@ def test_a_leader_without_quorum_steps_down():
 
 
 @pytest.mark.parametrize("kind", [T.APP_RESP, T.HEARTBEAT_RESP])
-def test_one_response_per_interval_keeps_the_leader_from_stepping_down(kind):
+def test_leader_does_not_step_down_if_a_follower_responds_once_per_election_timeout(kind):
     node = Node(check_quorum=True)
     node.lead()
     for _ in range(5):
@@ -644,7 +644,7 @@ def test_a_message_to_another_node_is_refused():
     assert node.raw.term == 0
 
 
-def test_forgetting_the_leader_keeps_term_and_timer():
+def test_forgetting_the_leader_changes_neither_the_term_nor_the_election_timer():
     node = Node(check_quorum=True)
     node.step(T.HEARTBEAT, 2, term=1)
     node.tick(9)

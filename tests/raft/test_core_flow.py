@@ -167,7 +167,7 @@ def test_full_window_pauses_appends_until_a_response_arrives():
     assert node.progress(2).paused
 
 
-def test_one_acknowledgement_can_free_the_whole_window():
+def test_one_acknowledgement_can_free_the_whole_inflight_window():
     node = Node(max_inflight_messages=2, max_size_per_message=24)
     node.lead()
     node.acknowledge(2, 3)
@@ -243,7 +243,7 @@ def test_a_follower_reported_unreachable_is_probed():
     assert (append.to, append.index, len(append.entries)) == (2, 1, 1)
 
 
-def test_an_unreachable_report_does_not_disturb_a_probe():
+def test_reporting_a_follower_as_unreachable_changes_nothing_while_it_is_probed():
     node = Node()
     node.lead()
     node.raw.report_unreachable(2)
@@ -260,7 +260,7 @@ def test_heartbeat_response_from_an_up_to_date_follower_sends_nothing():
     assert node.work() == []
 
 
-def test_the_commit_index_is_sent_at_once_but_not_twice():
+def test_new_commit_index_is_sent_to_each_follower_immediately_and_only_once():
     group_lead = Node()
     group_lead.lead()
     group_lead.acknowledge(2, 3)
@@ -286,7 +286,7 @@ def test_a_follower_that_catches_up_learns_the_commit_index_at_once():
     assert [(m.to, m.index, len(m.entries), m.commit) for m in node.sent(T.APP)] == [(3, 1, 1, 2)]
 
 
-def test_heartbeat_resets_the_sent_commit_index():
+def test_commit_index_is_sent_again_to_a_lagging_follower_after_a_heartbeat():
     """Earlier messages may have been lost with the window, so the commit index is sent again."""
     node = Node()
     node.lead()
@@ -359,7 +359,7 @@ def test_paused_follower_catches_up_after_a_heartbeat():
     assert appends(node) == [(3, 1)]
 
 
-def test_paused_follower_gets_missing_entries_with_a_commit_notification():
+def test_announcing_a_commit_sends_a_paused_follower_the_entries_that_it_lacks():
     node = holding(3)
     node.raw.propose(b"x")
     node.work()
@@ -368,7 +368,7 @@ def test_paused_follower_gets_missing_entries_with_a_commit_notification():
     assert appends(node) == [(3, 1)]
 
 
-def test_paused_follower_gets_all_entries_with_each_commit_notification():
+def test_announcing_a_commit_updates_a_paused_follower_even_if_that_takes_several_appends():
     node = holding(3, max_size_per_message=1)
     for _ in range(3):
         for _ in range(3):
@@ -422,7 +422,7 @@ def test_membership_change_unpauses_all_followers():
     assert not node.raw.paused_followers
 
 
-def test_only_a_leader_can_pause_followers_and_a_new_term_resumes_them():
+def test_followers_can_be_paused_only_by_the_leader_and_only_for_its_term():
     node = Node()
     node.raw.pause_followers((2,))
     assert not node.raw.paused_followers

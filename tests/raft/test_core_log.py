@@ -31,7 +31,7 @@ def log_with(stored=(), unstable=(), *, compacted=0, max_applying_size=NO_LIMIT)
 # --- the whole log ----------------------------------------------------------------------------------------
 
 
-def test_term_lookup_covers_stored_and_unstable_entries_and_raises_out_of_range():
+def test_log_returns_the_term_of_any_entry_that_it_has_and_raises_for_other_indexes():
     log = log_with((1, 2, 3, 4), (5, 5), compacted=2)
     assert [log.term(i) for i in range(2, 7)] == [2, 3, 4, 5, 5]
     assert (log.first_index(), log.last_index, log.last_term()) == (3, 6, 5)
@@ -137,7 +137,7 @@ def test_slice_can_span_stored_and_unstable_entries():
     assert [[entry.term for entry in page] for page in log.scan(2, 7, 2 * size)] == [[2, 3], [4, 5], [6]]
 
 
-def test_slice_of_stored_entries_includes_no_unstable_entries():
+def test_slice_that_ends_within_the_stored_entries_omits_the_unstable_ones():
     log = log_with((1, 2, 3, 4), (5,))
     assert [entry.term for entry in log.slice(2, 4, NO_LIMIT)] == [2, 3]
 
@@ -150,7 +150,7 @@ def test_slice_cut_short_by_the_size_limit_does_not_skip_to_unstable_entries():
     assert [entry.index for entry in log.slice(1, 4, 100)] == [1]
 
 
-def test_unstable_entries_are_tracked_until_accepted():
+def test_unstable_entries_are_offered_for_storage_only_until_they_are_accepted():
     log = log_with((1,))
     assert not log.has_next_unstable()
     log.append(entries(2, 1))
@@ -162,7 +162,7 @@ def test_unstable_entries_are_tracked_until_accepted():
     assert log.has_next_unstable()
 
 
-def test_sizes_count_data_and_overhead():
+def test_size_of_an_entry_is_its_data_plus_a_fixed_overhead():
     several = [Entry(data=b"abc"), Entry(data=b"")]
     assert payload_size(several) == 3
     assert entries_size(several) == 3 + 2 * ENTRY_OVERHEAD
@@ -213,7 +213,7 @@ def test_applied_index_starts_at_the_compacted_index():
     assert (log.applied, log.applying, log.committed) == (2, 2, 2)
 
 
-def test_delivery_of_committed_entries_pauses_at_the_limit():
+def test_committed_entries_are_held_back_while_too_many_bytes_are_being_applied():
     log = log_with((1,) * 6, max_applying_size=2 * ENTRY_OVERHEAD)
     log.commit_to(6)
     batch = log.next_committed(allow_unstable=True)
@@ -245,7 +245,7 @@ def test_delivery_does_not_pause_below_the_limit():
     assert [entry.index for entry in log.next_committed(allow_unstable=True)] == [3]
 
 
-def test_unstable_entries_are_delivered_only_if_allowed():
+def test_committed_entries_are_delivered_before_they_are_stored_only_with_allow_unstable():
     log = log_with((1,), (1, 1))
     log.commit_to(3)
     assert [entry.index for entry in log.next_committed(allow_unstable=False)] == [1]
@@ -277,7 +277,7 @@ def test_accepting_entries_beyond_the_commit_index_is_an_internal_error():
         log.accept_committed(2, 0, allow_unstable=True)
 
 
-def test_applied_index_advances_only_within_the_commit_index():
+def test_applied_index_can_neither_decrease_nor_exceed_the_commit_index():
     log = log_with((1, 1, 1))
     log.commit_to(2)
     log.applied_to(2, 0)
@@ -340,7 +340,7 @@ def test_accepted_entries_are_not_delivered_again():
         (4, 1, False, (5, 7, [1, 1, 2])),
     ],
 )
-def test_only_acknowledged_entries_leave_the_tail(index, term, stored, after):
+def test_entries_leave_the_unstable_tail_only_when_they_are_reported_as_stored(index, term, stored, after):
     unstable = tail(5, 1, 1, 2, in_progress=7)
     assert unstable.stored_to(index, term) is stored
     assert state(unstable) == after
@@ -456,6 +456,6 @@ def test_storage_creates_and_applies_snapshots():
     assert storage.initial_state()[1] == other
 
 
-def test_founding_snapshot_has_index_1_and_the_membership():
+def test_founding_snapshot_has_index_1_and_lists_the_initial_members():
     made = Snapshot.founding([3, 1], [2], b"seed")
     assert made == Snapshot(1, 1, ConfState((1, 3), learners=(2,)), b"seed")

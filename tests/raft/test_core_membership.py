@@ -68,7 +68,7 @@ def test_change_takes_effect_when_applied():
     assert [node.raw.conf_state.voters for node in group.nodes.values()] == [(1, 2, 3, 4)] * 4
 
 
-def test_a_removed_follower_no_longer_counts():
+def test_a_removed_follower_is_not_needed_for_a_quorum():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     leader.raw.propose_conf_change(ConfChange.remove(3))
@@ -136,7 +136,7 @@ def test_only_one_change_can_be_pending():
     assert len(pending(node)) == 1
 
 
-def test_follower_reports_no_pending_change():
+def test_follower_reports_no_obstacle_to_a_membership_change():
     assert Node().raw.conf_change_problem(ConfChange.add_voter(4)) is None
 
 
@@ -199,7 +199,7 @@ def test_only_committed_unapplied_changes_block_campaigning():
     assert node_with(4, 3) is Role.CANDIDATE
 
 
-def test_unapplied_changes_are_found_behind_many_entries():
+def test_node_does_not_campaign_if_an_unapplied_membership_change_follows_many_entries():
     storage = storage_with((1,) * 50, term=1)
     storage.append([Entry(1, 51, EntryType.CONF_CHANGE, ConfChange.add_learner(4).encode())])
     node = Node(storage=storage, max_committed_size_per_ready=100)
@@ -263,7 +263,7 @@ def test_malformed_change_is_refused():
     assert node.log.last_index == before
 
 
-def test_joint_membership_must_end_before_the_next_change():
+def test_membership_change_is_refused_until_joint_consensus_has_ended():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     leader.raw.propose_conf_change(change((REMOVE, 3), transition=Transition.JOINT_EXPLICIT))
@@ -279,7 +279,7 @@ def test_joint_membership_must_end_before_the_next_change():
     assert leader.raw.conf_change_problem(ConfChange.leave_joint()) is ConfChangeProblem.NOT_JOINT
 
 
-def test_without_validation_an_invalid_change_fails_when_applied():
+def test_invalid_membership_change_fails_when_it_is_applied_if_validation_is_off():
     node = Node(voters=(1,), validate_conf_changes=False)
     node.raw.campaign()
     node.work()
@@ -303,7 +303,7 @@ def test_v1_conf_change_entry_must_hold_exactly_one_change():
             node.raw.propose_conf_change(wish, v1=True)
 
 
-def test_context_is_stored_with_the_change():
+def test_log_entry_of_a_membership_change_includes_its_context_bytes():
     group = Group(1, 2)
     leader = group.elect(1)
     leader.raw.propose_conf_change(ConfChange.add_learner(3, b"where it lives"))
@@ -344,7 +344,7 @@ def test_joint_membership_is_left_automatically():
     assert group[4].data() == group[5].data() == [b"x"]
 
 
-def test_a_single_change_can_go_through_a_joint_membership():
+def test_a_single_membership_change_uses_joint_consensus_if_that_is_requested():
     group = Group(1, 2, 3)
     leader = group.elect(1)
     leader.raw.propose_conf_change(change((REMOVE, 3), transition=Transition.JOINT_IMPLICIT))
@@ -486,7 +486,7 @@ def test_a_removed_or_demoted_leader_steps_down_when_that_is_applied(wish):
     group.elect(2)
 
 
-def test_removed_leader_can_stay_but_refuses_proposals():
+def test_removed_leader_that_is_configured_not_to_step_down_refuses_proposals():
     group = Group(1, 2, 3, step_down_on_removal=False)
     leader = group.elect(1)
     leader.raw.propose_conf_change(ConfChange.remove(1))

@@ -93,7 +93,7 @@ def test_conf_change_round_trips(change):
 
 
 @given(st.binary(max_size=40))
-def test_arbitrary_bytes_decode_or_are_refused(data):
+def test_arbitrary_bytes_are_decoded_as_a_conf_change_or_raise_protocol_error(data):
     try:
         change = ConfChange.decode(data)
     except ProtocolError:
@@ -227,7 +227,7 @@ def progress(state=FlowState.PROBE, match=3, next_index=5, **fields):
         (FlowState.SNAPSHOT, True, True),
     ],
 )
-def test_follower_pause_depends_on_its_state_and_flow_control(state, flow_paused, paused):
+def test_progress_state_and_flow_control_determine_whether_a_follower_is_paused(state, flow_paused, paused):
     assert progress(state, flow_paused=flow_paused).paused is paused
 
 
@@ -331,7 +331,7 @@ def test_sending_while_replicating_fills_the_window():
     assert not one.paused
 
 
-def test_sending_during_a_snapshot_is_an_internal_error():
+def test_sending_entries_to_a_follower_in_the_snapshot_state_is_an_internal_error():
     one = progress()
     one.become_snapshot(9)
     with pytest.raises(InternalError):
@@ -407,7 +407,7 @@ def test_new_term_resets_votes_and_progress():
     ]
 
 
-def test_singleton_is_true_only_for_a_sole_voter():
+def test_node_is_a_singleton_only_if_it_is_the_sole_voter():
     assert tracker(1).is_singleton(1)
     assert not tracker(1).is_singleton(2)
     assert not tracker(1, 2).is_singleton(1)

@@ -177,7 +177,7 @@ def test_propose_returns_term_and_index():
     assert node.raw.propose_conf_change(ConfChange.add_voter(4)) == (1, 4)
 
 
-def test_error_leaves_the_node_unchanged():
+def test_message_that_raises_protocol_error_leaves_the_node_unchanged():
     node = Node(storage=storage_with((1, 1), term=1))
     for message in (
         Message(T.APP, to=1, from_=2, term=1, index=2, log_term=1, entries=[Entry(1, 9)]),
@@ -321,7 +321,7 @@ def test_storage_acknowledgement_from_an_old_term_is_ignored():
     assert node.storage.term(1) == 1
 
 
-def test_acknowledgement_is_sent_only_through_the_append_thread():
+def test_follower_acknowledges_entries_only_after_the_append_thread_has_stored_them():
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1))
     append, _, rest = parts(node.raw.ready())
@@ -330,7 +330,7 @@ def test_acknowledgement_is_sent_only_through_the_append_thread():
     assert (answer.type, answer.to, answer.index) == (T.APP_RESP, 2, 1)
 
 
-def test_responses_without_entries_wait_for_earlier_writes():
+def test_response_to_a_repeated_append_waits_for_earlier_writes():
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     node.step(T.APP, 2, entries=entries(1, 1))
     node.raw.ready()
@@ -341,7 +341,7 @@ def test_responses_without_entries_wait_for_earlier_writes():
     assert [message.type for message in append.responses] == [T.APP_RESP, T.STORAGE_APPEND_RESP]
 
 
-def test_a_snapshot_goes_through_the_append_thread():
+def test_a_snapshot_is_applied_only_after_the_append_thread_has_stored_it():
     node = Node(async_storage_writes=True, storage=storage_with(term=1))
     snapshot = Snapshot(11, 1, ConfState((1, 2, 3)))
     node.step(T.SNAP, 2, snapshot=snapshot)
@@ -365,7 +365,7 @@ def test_stored_snapshot_is_applied_even_if_the_term_has_advanced():
     assert node.raw.applied == 11
 
 
-def test_applied_entries_are_bounded_across_ready_batches():
+def test_size_limit_on_entries_being_applied_holds_across_ready_batches():
     node = async_leader(voters=(1,), max_committed_size_per_ready=60)
     node.raw.propose(*[b"data"] * 5)
     append, _, _ = parts(node.raw.ready())
@@ -394,7 +394,7 @@ def test_two_apply_batches_can_be_in_flight_within_the_size_limit():
     assert node.raw.applied == 3
 
 
-def test_committed_entries_are_applied_in_turn_as_they_are_stored():
+def test_each_committed_entry_is_delivered_for_applying_as_soon_as_it_is_stored():
     node = async_leader()
     first, _, _ = parts(node.raw.ready())
     node.raw.propose(b"x")
@@ -488,7 +488,7 @@ def test_follower_status_has_no_progress():
 # --- kinds of messages ------------------------------------------------------------------------------------
 
 
-def test_message_type_sets_are_consistent():
+def test_message_types_are_classified_correctly_as_local_response_or_forwarded():
     assert {kind.name for kind in LOCAL_TYPES} >= {
         "HUP",
         "BEAT",
@@ -574,7 +574,7 @@ def test_same_seed_gives_the_same_messages():
     assert run() == run()
 
 
-def test_node_works_with_only_public_names():
+def test_single_node_can_be_run_through_the_public_api_alone():
     storage = MemoryStorage(Snapshot.founding([1]))
     node = RawNode(Config(id=1), storage, random.Random(1).randrange)
     for _ in range(20):

@@ -288,7 +288,7 @@ def test_heartbeat_responses_with_unknown_read_contexts_are_ignored():
     assert [read.context for read in reads.confirmed(members)] == [b"r"]
 
 
-def test_a_lease_can_begin_at_the_first_tick():
+def test_acknowledging_a_heartbeat_sent_at_tick_0_starts_a_lease():
     reads = Reads(1, 10)
     members = Membership(frozenset({1, 2, 3}))
     reads.record_ack(2, reads.heartbeat_context(0), now=0)
@@ -296,7 +296,7 @@ def test_a_lease_can_begin_at_the_first_tick():
     assert not reads.has_lease(members, 4, 3)
 
 
-def test_late_responses_do_not_override_newer_ones():
+def test_late_heartbeat_response_does_not_override_a_newer_one():
     reads = Reads(1, 10)
     members = Membership(frozenset({1, 2, 3}))
     old = reads.heartbeat_context(1)

@@ -122,7 +122,7 @@ def test_heartbeat_raises_but_never_lowers_the_commit_index():
     assert [message.type for message in node.work()] == [T.HEARTBEAT_RESP] * 2
 
 
-def test_heartbeat_commit_index_is_capped_at_the_follower_match():
+def test_commit_index_in_a_heartbeat_never_exceeds_the_match_index_of_the_follower():
     node = Node()
     node.lead()
     node.raw.propose(b"a", b"b")
@@ -212,7 +212,7 @@ def test_late_or_repeated_append_does_not_truncate():
     assert node.sent(T.APP_RESP)[0].index == 2
 
 
-def test_append_below_the_commit_index_is_answered_with_that_index():
+def test_follower_answers_an_append_below_its_commit_index_with_its_commit_index():
     node = Node(storage=storage_with((1, 1, 1), term=1, commit=2))
     node.step(T.APP, 2, index=1, log_term=1, entries=entries(2, 1, 1))
     (answer,) = node.sent(T.APP_RESP)
@@ -279,7 +279,7 @@ def test_rejection_without_a_term_hint_makes_the_leader_probe_at_the_hinted_inde
     assert (probe.index, len(probe.entries)) == (2, 3)
 
 
-def test_stale_append_rejections_are_ignored():
+def test_leader_ignores_an_outdated_rejection_of_an_append():
     node = Node(storage=storage_with((1, 1, 1, 1), term=1))
     node.lead()
     node.step(T.APP_RESP, 2, index=2, reject=True, reject_hint=1)
@@ -400,7 +400,7 @@ def test_a_follower_forwards_proposals():
     assert [node.data() for node in group.nodes.values()] == [[b"x"]] * 3
 
 
-def test_forwarded_proposal_has_no_term_and_keeps_its_sender():
+def test_forwarded_proposal_has_term_0_and_names_its_original_sender():
     node = Node()
     node.step(T.HEARTBEAT, 2, term=4)
     node.work()

@@ -153,7 +153,7 @@ def test_acknowledged_snapshot_starts_replication():
     assert (append.index, len(append.entries)) == (11, 4)
 
 
-def test_acknowledgement_of_a_retained_index_ends_the_snapshot_state():
+def test_follower_leaves_the_snapshot_state_if_it_acknowledges_an_index_still_in_the_log():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -161,7 +161,7 @@ def test_acknowledgement_of_a_retained_index_ends_the_snapshot_state():
     assert (node.progress(2).state, node.progress(2).match) == (FlowState.REPLICATE, 13)
 
 
-def test_acknowledgement_of_a_compacted_index_keeps_the_snapshot_state():
+def test_follower_stays_in_the_snapshot_state_if_it_acknowledges_a_compacted_index():
     node = compacted(11, last=14)
     needs_snapshot(node)
     node.work()
@@ -203,7 +203,7 @@ def test_entries_are_applied_only_after_the_preceding_snapshot():
     assert [entry.index for entry in ready.committed] == [12]
 
 
-def test_an_old_snapshot_is_answered_with_the_commit_index():
+def test_follower_answers_an_outdated_snapshot_with_its_commit_index():
     node = Node(storage=storage_with((1, 1, 1), term=1, commit=2))
     for index in (1, 2):
         node.step(T.SNAP, 2, snapshot=Snapshot(index, 1, THREE))
@@ -220,7 +220,7 @@ def test_snapshot_matching_the_log_only_advances_the_commit_index():
     assert node.readies[0].snapshot is None
 
 
-def test_a_snapshot_without_this_node_is_not_installed():
+def test_a_node_does_not_install_a_snapshot_that_omits_it_from_the_membership():
     node = Node(storage=storage_with((1,), term=1))
     node.step(T.SNAP, 2, snapshot=Snapshot(9, 1, ConfState((2, 3))))
     assert node.log.last_index == 1

@@ -89,7 +89,7 @@ def test_non_linearizable_history_is_rejected(name):
     assert "no order explains" in str(violation)
 
 
-def test_keys_are_independent():
+def test_history_of_each_key_is_checked_separately():
     good = [*history(("a", 0, 1, PUT1, None), key="x"), *history(("a", 2, 3, GET, None), key="y")]
     assert check_register(good) is None
     bad = [*good, *history(("b", 4, 5, GET, 9), key="z")]

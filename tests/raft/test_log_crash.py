@@ -112,7 +112,7 @@ def test_log_recovers_from_crashes_for_many_seeds(seed, how):
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_new_file_names_are_durable_before_acknowledgement(seed):
+def test_names_of_new_files_are_durable_when_a_log_operation_returns(seed):
     """A power failure right after a step can undo only removals, not segments, snapshots or renames."""
     fs = SimulatedDisk(random.Random(seed))
     log = opened(fs)
@@ -123,7 +123,7 @@ def test_new_file_names_are_durable_before_acknowledgement(seed):
     assert min(name for name in fs.names() if name.endswith(".segment")) > "0000000000000002"
 
 
-def test_torn_tail_is_truncated_and_reported():
+def test_partly_written_last_batch_is_discarded_and_reported_when_the_log_is_opened():
     """Tries every way in which the sectors of the last, unacknowledged batch can be torn."""
     seen = set()
     for seed in range(150):
@@ -146,7 +146,7 @@ def test_torn_tail_is_truncated_and_reported():
     assert seen == {(1, False), (1, True), (5, False)}
 
 
-def test_stale_data_from_before_a_truncation_is_ignored():
+def test_discarded_batch_does_not_reappear_after_a_second_crash():
     """A torn batch is truncated and overwritten, and the truncation turns out not to be durable."""
     for seed in range(60):
         fs = SimulatedDisk(random.Random(seed))

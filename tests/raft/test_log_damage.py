@@ -140,7 +140,7 @@ def test_files_of_another_log_are_detected():
         assert outcome(mixed, state) is not None
 
 
-def test_outdated_copy_of_a_file_is_detected():
+def test_segment_replaced_by_an_older_copy_is_detected():
     """A file restored from a backup has lost what was acknowledged since."""
     fs = SimulatedDisk(random.Random(7))
     log = opened(fs)
@@ -200,7 +200,7 @@ def test_truncation_between_batches_is_detected():
         opened(fs)
 
 
-def test_matching_segment_of_another_log_is_detected():
+def test_segment_that_differs_only_in_its_log_id_is_detected():
     """Only the log id differs."""
     fs, names = unacknowledged_log(9)
     contents = fs.contents(names[-1])

@@ -23,7 +23,7 @@ def filled(fs, last=5):
     return log
 
 
-def test_full_disk_stops_appends_and_keeps_data():
+def test_log_refuses_appends_but_keeps_its_data_when_the_disk_is_full():
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)
     log.save(entries=[entry(6, size=4000)])
@@ -55,7 +55,7 @@ def test_failed_preallocation_does_not_block_appends():
 
 
 @pytest.mark.parametrize("operation", ["write", "sync"])
-def test_failing_disk_stops_appends_and_keeps_data(operation):
+def test_log_refuses_appends_but_keeps_its_data_after_a_disk_error(operation):
     fs = SimulatedDisk(random.Random(0))
     log = filled(fs)
     before = held(log)

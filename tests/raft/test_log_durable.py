@@ -115,7 +115,7 @@ def test_reopen_restores_joint_membership(fs):
         assert log.snapshot().conf_state == membership
 
 
-def test_entry_size_limit_matches_the_core(fs):
+def test_reading_entries_returns_as_many_as_fit_the_size_limit_but_at_least_one(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 0), numbered(1, 9, size=100))
         each = 100 + ENTRY_OVERHEAD
@@ -139,7 +139,7 @@ def test_overwritten_suffix_stays_gone_after_reopen(fs):
         assert list(log.entries(1, 10, UNLIMITED)) == expected
 
 
-def test_saving_compacted_entries_is_ignored(fs):
+def test_save_skips_entries_that_were_already_compacted(fs):
     with opened(fs) as log:
         log.save(HardState(1, 1, 9), numbered(1, 9))
         log.create_snapshot(6, ConfState((1,)), b"")
@@ -403,7 +403,7 @@ def test_short_reads_and_writes_are_retried(tmp_path, monkeypatch):
         assert list(log.entries(1, 6, UNLIMITED)) == numbered(1, 5, size=100)
 
 
-def test_zero_length_write_is_an_error(tmp_path, monkeypatch):
+def test_write_that_makes_no_progress_raises_disk_error(tmp_path, monkeypatch):
     log = opened(tmp_path)
     monkeypatch.setattr(os, "pwrite", lambda fd, data, offset: 0)
     with pytest.raises(DiskError):

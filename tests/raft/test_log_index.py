@@ -49,7 +49,7 @@ def test_truncated_and_compacted_entries_leave_the_cache():
     assert cached(index) == [3, 4, 5, 6]
 
 
-def test_membership_changes_are_found():
+def test_index_reports_whether_a_range_contains_a_membership_change():
     index = EntryIndex(0, 0, cache_size=0)
     fill(index, 1, 4)
     fill(index, 5, 5, kind=EntryType.CONF_CHANGE)

@@ -80,7 +80,7 @@ def test_batch_without_its_last_record_is_ignored():
     [{"salt": SALT + 1}, {"offset": 8}, {"prev": 1}, {"number": 1}],
     ids=["another salt", "another offset", "another predecessor", "another number"],
 )
-def test_stale_record_is_rejected(other):
+def test_record_left_over_from_an_earlier_write_is_not_read(other):
     data, _, _ = batch(b"stale", **other)
     assert read(data)[0] == []
 

@@ -89,7 +89,7 @@ async def test_last_voter_cannot_be_removed():
             await group.nodes[1].remove(1)
 
 
-async def test_unreachable_newcomer_is_removed_again():
+async def test_new_member_is_removed_if_it_cannot_be_reached_in_time():
     async with group_of(1) as group:
         with pytest.raises(MembershipTimeoutError, match="being removed again"):
             await group.nodes[1].add(9, timeout=0.3)
@@ -198,7 +198,7 @@ async def test_hanging_peer_does_not_stall_the_group():
         assert leader.member.is_leader()
 
 
-async def test_state_machine_exception_fails_only_the_put():
+async def test_exception_in_the_state_machine_fails_the_put_but_does_not_stop_the_member():
     class Picky(ItemMap):
         def apply(self, item):
             if item.value == b"bad":
@@ -225,7 +225,7 @@ async def test_state_machine_exception_fails_only_the_put():
 
 @pytest.mark.parametrize("kind", [SystemExit, asyncio.CancelledError])
 @pytest.mark.parametrize("waits", [False, True])
-async def test_state_machine_exit_exception_fails_only_the_put(kind, waits):
+async def test_system_exit_or_cancelled_error_in_the_state_machine_does_not_stop_the_member(kind, waits):
     class Exits(ItemMap):
         def apply(self, item):
             if item.value == b"bad":
@@ -351,7 +351,7 @@ async def test_paused_member_catches_up_after_resume():
         assert await leader.get(b"b") == b"2"
 
 
-async def test_stop_transfers_leadership_and_fails_pending_calls():
+async def test_stopping_the_leader_hands_leadership_to_another_member():
     async with group_of(1, 2, 3) as group:
         leader = leader_of(group)
         others = [node for node in group.nodes.values() if node is not leader]
@@ -459,7 +459,7 @@ async def test_leadership_transfers_to_the_requested_member():
         assert await group.nodes[2].transfer(timeout=60) != 2
 
 
-async def test_dead_members_are_removed_by_policy_and_a_majority_is_kept():
+async def test_unreachable_member_is_removed_if_automatic_removal_is_on():
     settings = {"remove_dead_after": 0.5, "min_voters": 2}
     async with group_of(1, 2, 3, **settings) as group:
         leader = leader_of(group)
@@ -495,7 +495,7 @@ async def test_disk_is_written_on_the_event_loop_if_threads_are_unavailable(tmp_
         assert log.last_index() >= 3
 
 
-async def test_size_and_queue_limits_raise_overloaded():
+async def test_put_raises_overloaded_error_if_it_is_too_large_or_too_many_are_waiting():
     async with group_of(1, max_command_size=1000, max_waiting=10) as group:
         node = group.nodes[1]
         with pytest.raises(OverloadedError, match="max_command_size"):
@@ -505,7 +505,7 @@ async def test_size_and_queue_limits_raise_overloaded():
         assert await node.put(b"a", b"c") == b""
 
 
-async def test_invalid_founders_and_double_start_are_refused():
+async def test_node_refuses_to_start_twice_or_with_founders_that_exclude_it():
     group = Group()
     with pytest.raises(LocalError, match="founders"):
         await group.start(1, founders=(2, 3))

@@ -54,7 +54,7 @@ def kinds(batch):
     return [message.type for message in decode_batch(bytes(batch), 2)]
 
 
-async def test_raft_reply_is_piggybacked_on_the_rpc_response(group):
+async def test_raft_reply_is_returned_in_the_rpc_response_instead_of_a_separate_call(group):
     node, peer = group
     assert kinds((await ask(node, takes=True)).answer) == [MessageType.PRE_VOTE_RESP]
     assert not peer.got
@@ -69,7 +69,7 @@ async def test_peer_without_piggyback_support_gets_a_separate_call(group):
     assert not (await call).answer
 
 
-async def test_concurrent_calls_all_return_and_carry_each_reply_once(group):
+async def test_each_raft_reply_is_returned_exactly_once_when_calls_are_concurrent(group):
     node, _ = group
     quiet = encode_batch([])
     raft = Raft(hook_of(node.capability))

@@ -146,7 +146,7 @@ def test_snapshot_round_trips():
             decode_snapshot_head(encode_snapshot_head(message), 1)
 
 
-def test_item_round_trips_and_junk_is_refused():
+def test_item_survives_encoding_and_malformed_bytes_are_refused():
     for item in (Item(b"", b""), Item(b"key", b""), Item(b"", b"value"), Item(b"k" * 300, b"v" * 5)):
         assert decode_item(encode_item(item)) == item
     for junk in (b"", b"abc", b"\x05\0\0\0abcd"):

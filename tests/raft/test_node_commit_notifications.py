@@ -61,7 +61,7 @@ def test_follower_sends_no_commit_notifications():
     assert node.work() == []
 
 
-def test_removed_member_is_notified_of_the_commit():
+def test_removed_member_is_told_that_its_removal_was_committed():
     node, _ = leading()
     node.raw.propose_conf_change(ConfChange.remove(3))
     node.work()
@@ -71,7 +71,7 @@ def test_removed_member_is_notified_of_the_commit():
     assert (3, changed.index, 0) in told(node)
 
 
-def test_commit_is_announced_after_a_delay_or_with_an_append():
+def test_commit_index_is_announced_after_a_delay_unless_an_append_has_carried_it():
     node, notifications = leading()
     notifications.send(1.0)
     assert (told(node), notifications.due) == ([], 1.0 + MAX_DELAY_SECONDS)

@@ -49,7 +49,7 @@ def test_losing_a_follower_does_not_trigger_an_election():
     assert follower.node.raw.lead == 1
 
 
-def test_voter_defers_to_a_candidate_that_can_win():
+def test_voter_postpones_its_own_campaign_if_another_candidate_can_win():
     follower = Follower(draw=1)
     follower.early.leader_lost(1)
     assert follower.asked(2, index=5)
@@ -71,7 +71,7 @@ def test_voter_campaigns_early_if_the_leader_is_silent_and_the_candidate_cannot_
     assert follower.campaigns
 
 
-def test_one_voter_campaigns_immediately_and_the_others_at_their_next_tick():
+def test_only_one_voter_campaigns_immediately_after_rejecting_an_outdated_candidate():
     for candidate, at_once in {2: True, 4: False, 5: False}.items():
         follower = Follower(voters=(1, 2, 3, 4, 5))
         follower.early.leader_lost(1)
@@ -96,7 +96,7 @@ def test_non_voter_does_not_campaign():
         assert follower.ticks_until_campaign() is None
 
 
-def test_request_from_a_non_voter_is_ignored():
+def test_vote_request_from_a_non_voter_does_not_delay_the_campaign():
     follower = Follower(draw=2)
     follower.early.leader_lost(1)
     follower.asked(9, index=9)

@@ -125,7 +125,7 @@ def test_no_membership_change_starts_during_joint_consensus():
     assert (leader.step(), leader.told) == (False, [])
 
 
-def test_timeout_removes_a_newcomer_but_not_an_existing_member():
+def test_member_whose_promotion_times_out_is_removed_only_if_it_was_newly_added():
     leader = Leader(1, 2)
     leader.state = leader.state._replace(learners=(5,))
     leader.want("new", 3, Goal.VOTER, deadline=1)

@@ -71,7 +71,7 @@ def test_counts_stay_consistent_under_random_operations():
         assert outbox.bytes <= 900 or len(outbox) == 1
 
 
-def test_outboxes_for_non_members_are_limited():
+def test_number_of_outboxes_for_non_members_is_limited():
     mail = Outbound(Options())
     members = ConfState((1, 2, 3))
     for peer in range(2, 100):

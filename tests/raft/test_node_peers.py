@@ -94,7 +94,7 @@ async def test_peer_cannot_impersonate_another(tmp_path):
         await doors.close()
 
 
-async def test_listed_member_capabilities_cannot_send_raft_messages(tmp_path):
+async def test_capability_from_the_member_list_cannot_be_used_to_impersonate_another_member(tmp_path):
     async with site_of(tmp_path, 1, 2, 3) as site:
         door = Vat(site.nodes[1].peer(2), options=KEEP)
         await door.listen_unix(str(tmp_path / "door"))

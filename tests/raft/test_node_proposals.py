@@ -46,7 +46,7 @@ def answers(told):
     return {token: answer.result for token, answer in told}
 
 
-def test_a_put_opens_a_session_first():
+def test_first_put_opens_a_session_before_its_command_is_proposed():
     log = Log()
     log.proposals.put("a", b"1", 9)
     first = log.take()
@@ -108,7 +108,7 @@ def test_rejected_proposals_are_retried_in_order():
     assert all(isinstance(error, OutcomeUnknownError) for _, error in late)
 
 
-def test_timeout_error_shows_whether_the_outcome_is_unknown():
+def test_timed_out_put_has_an_unknown_outcome_only_if_it_was_proposed():
     log = Log()
     log.proposals.put("early", b"1", 5)
     assert [(t, type(e)) for t, e in log.proposals.tick(5, leads=False)] == [("early", NoLeaderError)]
@@ -230,7 +230,7 @@ def test_pending_proposals_are_bounded():
     assert len(log.told) == 5
 
 
-def test_stop_fails_proposed_commands_as_outcome_unknown_and_queued_ones_as_stopped():
+def test_stopping_reports_an_unknown_outcome_only_for_commands_that_were_already_proposed():
     log = Log()
     log.proposals.put("a", b"1", 9)
     log.apply(log.take())

@@ -11,7 +11,7 @@ def queue(**more):
     return ReadQueue(7, **({"max_waiting": 10, "retry_seconds": 1.0} | more))
 
 
-def test_new_reads_are_batched_into_the_next_request_instead_of_one_in_flight():
+def test_new_read_waits_for_the_next_request_instead_of_joining_one_in_flight():
     reads = queue()
     reads.enqueue("a", 9)
     reads.enqueue("b", 9)

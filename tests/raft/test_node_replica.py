@@ -53,7 +53,7 @@ def test_repeated_command_gets_the_same_result():
     assert replica.machine.values == {b"key": b"1"}
 
 
-def test_exception_becomes_a_result_without_leaking_details():
+def test_exception_in_the_state_machine_becomes_a_failed_result_that_hides_the_details():
     replica, reports = made()
     for number, (value, text) in enumerate(
         [

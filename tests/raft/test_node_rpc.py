@@ -96,7 +96,7 @@ async def site_of(folder, *ids, machines=None, **settings):
         await site.close()
 
 
-async def test_go_implementation_interface_works(tmp_path):
+async def test_member_serves_the_rpc_methods_of_the_go_implementation(tmp_path):
     async with site_of(tmp_path, 1) as site:
         raft = await site.member(1)
         assert (await raft.id()).id == 1
@@ -114,7 +114,7 @@ async def test_go_implementation_interface_works(tmp_path):
         assert list((await raft.members()).ids) == [1]
 
 
-async def test_send_calls_are_acknowledged_together_and_cancelling_one_leaves_the_others(tmp_path):
+async def test_cancelling_one_unacknowledged_send_call_does_not_affect_the_others(tmp_path):
     async with site_of(tmp_path, 1, tick=5.0, window=8) as site:
         raft = await site.member(1)
         site.nodes[1]._acknowledge_batches()

@@ -148,7 +148,7 @@ def test_no_follower_is_paused_during_a_membership_change():
     assert not leader.node.raw.paused_followers
 
 
-def test_losing_leadership_resets_the_state():
+def test_no_follower_stays_paused_after_the_leader_steps_down():
     leader = Leader()
     leader.try_out(3)
     leader.node.step(T.APP, 2, term=9, index=0, commit=0)

@@ -34,7 +34,7 @@ def test_chunks_assemble_into_the_snapshot(size):
         assembly.done()
 
 
-def test_short_long_or_altered_data_is_refused():
+def test_snapshot_data_that_does_not_match_its_header_is_refused():
     few = incoming().begin(head())
     few.write(DATA[:-1])
     with pytest.raises(ProtocolError, match="does not match its header"):

@@ -40,7 +40,7 @@ def test_one_slow_write_moves_later_writes_to_the_thread() -> None:
     assert until_here(pace, FAST) < 1000
 
 
-def test_slower_write_keeps_later_writes_off_the_loop_for_longer() -> None:
+def test_the_slower_a_write_is_the_longer_later_writes_stay_off_the_event_loop() -> None:
     slow, slower = settled(), settled()
     slow.record_duration(SLOW)
     slower.record_duration(10 * SLOW)

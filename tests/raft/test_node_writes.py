@@ -45,7 +45,7 @@ def places(save):
     return [(entry.term, entry.index) for entry in save.entries]
 
 
-def test_queued_appends_merge_and_later_entries_win():
+def test_queued_appends_are_merged_and_later_entries_replace_earlier_ones():
     waiting = queue(
         append((1, 5), (1, 6), (1, 7), term=1, answer="a"),
         append(answer="b"),
@@ -64,7 +64,7 @@ def test_append_at_an_earlier_index_replaces_all_queued_entries():
     assert places(save) == [(2, 3)]
 
 
-def test_write_size_is_bounded_but_a_write_always_takes_one_item():
+def test_write_stays_within_the_size_limit_unless_a_single_append_exceeds_it():
     waiting = queue(*(append((1, index), answer=str(index)) for index in range(1, 8)), max_bytes=30)
     assert [len(waiting.next().entries) for _ in range(3)] == [3, 3, 1]
     assert len(queue(append((1, 1), (1, 2)), max_bytes=5).next().entries) == 2
@@ -128,7 +128,7 @@ def test_log_growth_triggers_a_snapshot_and_compaction():
     assert not log.is_snapshot_due(MEMBERS)
 
 
-def test_stored_snapshot_is_reused_if_recent_and_recreated_otherwise():
+def test_stored_snapshot_is_reused_only_if_it_is_recent_and_has_the_current_membership():
     log = writes()
     fill(log, upto=10)
     assert log.recent_snapshot(MEMBERS) is None
@@ -246,7 +246,7 @@ def test_pending_commit_index_is_saved_at_close():
     assert log.store.initial_state()[0].commit == 11
 
 
-def test_responses_alone_need_no_disk_write():
+def test_append_without_entries_needs_no_disk_write_unless_the_term_changes():
     log = writes()
     fill(log, upto=10)
     log.append(append(answer="a"))

@@ -67,7 +67,7 @@ def test_commands_of_a_session_can_arrive_out_of_order():
     assert sorted(replica.executed) == [(1, n, b"c%d" % n) for n in sequences]
 
 
-def test_acknowledged_command_is_stale_and_not_executed_again():
+def test_command_is_rejected_as_stale_once_the_client_has_acknowledged_its_result():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     first = client.encode(client.next(), b"one")
@@ -78,7 +78,7 @@ def test_acknowledged_command_is_stale_and_not_executed_again():
     assert len(replica.executed) == 2
 
 
-def test_client_acknowledges_only_a_contiguous_prefix():
+def test_client_acknowledges_a_result_only_after_it_has_received_all_earlier_ones():
     replica = Replica()
     client = ClientSession(replica.apply(open_session()).session)
     data = {sequence: client.encode(client.next(), b"x") for sequence in (1, 2, 3)}

@@ -78,7 +78,7 @@ def test_rename_is_atomic_but_may_be_lost():
     assert outcomes(prepare) == {(("old", b"x"),), (("new", b"x"),)}
 
 
-def test_later_removal_may_persist_without_an_earlier_rename():
+def test_power_loss_can_undo_a_rename_but_keep_a_later_removal():
     def prepare(fs):
         written(fs, "one", b"1")
         written(fs, "two.new", b"2")
@@ -164,7 +164,7 @@ def test_the_same_seed_gives_the_same_damage():
     assert len({run(seed) for seed in range(5)}) > 1
 
 
-def test_flipped_bit_is_durable():
+def test_flipped_bit_stays_flipped_after_a_power_loss():
     fs = disk()
     written(fs, data=b"\x00\x00")
     fs.flip_bit("f", 9)

@@ -53,7 +53,7 @@ MET = [
 ]
 
 
-def test_seeds_pass_and_cover_every_fault_kind():
+def test_simulations_with_40_seeds_pass_and_inject_every_kind_of_fault():
     """Every kind of fault must occur, or the seeds would prove nothing."""
     total = Counter()
     for seed in range(40):

@@ -217,7 +217,7 @@ def test_invalid_command_fails_with_its_location(tmp_path, text, error):
 
 
 @pytest.mark.parametrize("path", OURS, ids=lambda path: path.stem)
-def test_altered_expected_output_fails(path, tmp_path):
+def test_trace_fails_if_its_expected_output_is_altered(path, tmp_path):
     """Changes the last number of each expected output in turn. Every change must be detected."""
     lines = path.read_text().splitlines()
     kind = path.stem.partition("_")[0]

@@ -138,7 +138,7 @@ async def evaluate(node, package, expressions, setup=""):
     [("numpy", DEFAULT_INTEGER + INDEX_RESULTS + INDEX_ARGUMENTS + RANDOM, ""), ("pandas", PANDAS, TABLE)],
     ids=["numpy", "pandas"],
 )
-async def test_values_types_and_errors_match_a_64_bit_machine(node, package, expressions, setup):
+async def test_expressions_give_the_same_results_as_on_a_64_bit_machine(node, package, expressions, setup):
     found = await evaluate(node, package, expressions, setup)
     native = native_python.run(EVALUATE, {"expressions": expressions, "setup": setup})
     assert {"NameError", "SyntaxError", "AttributeError"}.isdisjoint(native)
@@ -149,7 +149,7 @@ async def test_values_types_and_errors_match_a_64_bit_machine(node, package, exp
 
 @needs_data
 @pytest.mark.nightly
-async def test_indices_and_sizes_beyond_32_bits_raise(node):
+async def test_index_or_size_that_exceeds_32_bits_raises_an_error(node):
     found = await evaluate(node, "numpy", TOO_LARGE)
     errors = {"IndexError", "OverflowError", "ValueError"}
     assert {text: value for text, value in found.items() if value not in errors} == {}

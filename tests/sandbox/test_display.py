@@ -37,7 +37,7 @@ async def test_display_output_survives_an_exception(node):
     assert (result.exit_code, result.stdout.splitlines()[:2]) == (3, ["a picture", "7"])
 
 
-async def test_display_output_is_per_snippet(node):
+async def test_each_snippet_returns_only_its_own_display_output(node):
     async with node.interpreter() as python:
         assert len((await python.run(f"{PICTURE}\ndisplay(Picture())\n1 / 0")).display) == 1
         assert (await python.run("x = Picture()")).display == ()
@@ -84,13 +84,13 @@ sold.plot.bar()
     assert result.stderr.endswith('`.plot(backend="plotly")` draws the chart\n')
 
 
-def test_malformed_display_data_is_dropped():
+def test_malformed_display_output_is_left_out_of_the_result():
     shown = [{"text/html": "a"}, {"text/html": 1}, 7, {1: "a"}]
     assert result_fields({"display": shown})["display"] == ({"text/html": "a"},)
     assert result_fields({"display": 7})["display"] == ()
 
 
-def test_job_result_stores_display_output():
+def test_display_output_is_stored_in_the_result_of_a_job():
     shown = ({"image/png": PNG},)
     kept = results.pack(Exited(0), 1, begun=1, display=shown)
     assert results.unpack(kept)["display"] == list(shown)

@@ -62,7 +62,7 @@ def cached(number):
     return number
 
 
-def test_function_with_unavailable_names_is_rejected():
+def test_function_that_uses_names_defined_outside_it_is_rejected():
     outer = 7
 
     def closure(number):

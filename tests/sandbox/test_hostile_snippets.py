@@ -138,7 +138,7 @@ async def test_flood_of_host_calls_hits_a_limit(node):
         await asyncio.sleep(0)
 
 
-async def test_hostile_snippets_leak_no_descriptors_or_tasks(node):
+async def test_hostile_snippets_do_not_leak_descriptors_or_tasks(node):
     async def touch() -> None: ...
 
     async def some():

@@ -120,7 +120,9 @@ open("/data/x").read() + open(os.path.dirname(plain.__file__) + "/plain.txt").re
         ]
         assert [result.value for result in there] == [True, True, False]
 
-    async def test_run_gets_its_own_grants_and_inputs(self, node, wheels):
+    async def test_run_with_preimported_modules_still_gets_its_own_capabilities_and_inputs(
+        self, node, wheels
+    ):
         """Resources that were unavailable to the first process are available to later ones."""
         asks = """
 import asyncio, os, socket, subprocess, sys, urllib.request

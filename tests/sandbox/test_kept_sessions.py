@@ -61,7 +61,7 @@ async def test_session_cannot_be_opened_twice(node):
             await python.run("x")
 
 
-async def test_sessions_are_found_and_removed_by_name_or_cid(node, tmp_path):
+async def test_saved_session_can_be_found_and_removed_by_its_name_or_cid(node, tmp_path):
     async with node.interpreter() as python:
         await python.run("x = 1")
         saved = await python.save()

@@ -23,7 +23,7 @@ async def called(client, source, **arguments):
     return (await client.call_tool("run_python", {"source": source, **arguments})).structured_content
 
 
-async def test_tool_runs_snippets_and_keeps_sessions_apart(node):
+async def test_run_python_tool_keeps_a_separate_state_for_each_session(node):
     async with Client(mcp_server.server(node)) as client:
         assert [tool.name for tool in (await client.list_tools()).tools] == ["run_python"]
         assert await called(client, "print(input())\n1 + 1", stdin="hi") == {
@@ -55,7 +55,7 @@ async def test_kept_sessions_survive_a_server_restart(tmp_path):
             assert (answer["value"], "session" in answer) == (str(number), False)
 
 
-async def test_tool_describes_its_grants_and_reports_errors(node, tmp_path):
+async def test_tool_description_lists_the_granted_access_and_a_failed_call_is_an_error(node, tmp_path):
     given = {"dirs": [Directory(str(tmp_path), "/data")], "packages": ["not a package!"]}
     async with Client(mcp_server.server(node, ["example.org"], **given)) as client:
         (tool,) = (await client.list_tools()).tools

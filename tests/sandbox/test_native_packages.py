@@ -39,7 +39,7 @@ def native_wheel(folder, name, text):
     make_wheel(folder, name, files=files, tag="cp314-cp314-pyemscripten_2026_0_wasm32")
 
 
-async def test_native_exception_traps_only_that_snippet(node, tmp_path):
+async def test_uncaught_cpp_exception_ends_the_snippet_but_not_the_node(node, tmp_path):
     """The exit reason names the module that threw. The node and other snippets continue."""
     throwing = """(import "env" "__cxa_throw" (func $throw (param i32 i32 i32)))
       (import "env" "__cxa_allocate_exception" (func $allocate (param i32) (result i32)))

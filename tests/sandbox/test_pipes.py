@@ -80,7 +80,7 @@ async def test_interrupted_read_leaves_the_pipe_usable(node):
         assert result.value == b"x", result.stderr
 
 
-async def test_unread_bytes_count_as_memory(node):
+async def test_unread_bytes_in_pipes_count_toward_the_memory_limit(node):
     source = f"{PRELUDE}\nfor _ in range(500):\n    os.write(os.pipe()[1], bytes(1 << 16))"
     result = await node.run(source, limits={"memory": "64MiB"})
     assert "No space left" in result.stderr or result.reason.kind == "limit"

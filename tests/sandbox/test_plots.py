@@ -69,7 +69,7 @@ async def test_shown_figure_can_still_be_saved_and_inspected(node):
 
 
 @pytest.mark.parametrize("options", [{}, {"imports": []}])
-async def test_figure_saved_in_a_subdirectory_is_the_only_returned_file(node, options):
+async def test_saving_a_figure_in_a_subdirectory_returns_that_file_and_no_other(node, options):
     source = "import os; os.mkdir('out'); os.chdir('out'); plt.title('$x^2$'); plt.savefig('a.png')"
     assert list((await run(node, source, **options)).files) == ["out/a.png"]
 

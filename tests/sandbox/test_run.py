@@ -61,7 +61,7 @@ async def test_non_plain_value_is_returned_as_repr(node):
         await node.run("x", values={"x": {1}})
 
 
-async def test_exception_and_exit_set_the_exit_code(node):
+async def test_exit_code_reflects_an_uncaught_exception_or_a_call_of_sys_exit(node):
     result = await node.run("def f():\n    1 / 0\nf()")
     assert result.exit_code == 1
     assert result.stderr.startswith('Traceback (most recent call last):\n  File "<snippet>", line 3')
@@ -180,7 +180,7 @@ async def test_file_size_is_limited(node):
     assert "No space left on device" in result.stderr
 
 
-async def test_granted_directory_coexists_with_files(node, tmp_path):
+async def test_snippet_can_read_both_a_granted_directory_and_its_input_files(node, tmp_path):
     (tmp_path / "a").write_text("of the host")
     result = await node.run(
         "open('/data/a').read() + open('a').read()", files={"a": ", in memory"}, dirs=[Dir(tmp_path, "/data")]

@@ -105,7 +105,7 @@ async def test_broken_output_stream_is_reported_as_node_lost():
     assert whole.output == b"ab"
 
 
-async def test_on_output_never_sees_reply_bytes():
+async def test_reply_of_the_guest_is_never_passed_to_the_output_callback():
     token, told = new_token(), []
     content = b"\xc3" + b"\xa4 " + token[:9].encode() + b"|" + token.encode() + framed(b"reply")
     running = ActiveRun(Ended(*[bytes([byte]) for byte in content]), token, 1 << 20, told.append)

@@ -84,7 +84,7 @@ async def test_all_state_survives_save_and_fork(node, isolation):
             assert (await python.run("next(numbers)")).value == 3
 
 
-async def test_forks_reseed_random_unless_disabled(node):
+async def test_each_fork_gets_a_new_random_seed_unless_same_random_is_set(node):
     async with node.interpreter() as python:
         await python.run("import random")
         forks = [*await python.fork(2), *await python.fork(2, same_random=True), python]
@@ -95,7 +95,7 @@ async def test_forks_reseed_random_unless_disabled(node):
             await fork.close()
 
 
-async def test_clock_and_cpu_time_continue(node):
+async def test_monotonic_clock_and_cpu_time_are_not_reset_when_a_session_resumes(node):
     async with node.interpreter(limits=Limits(cpu="60s")) as python:
         await python.run("import time\nfor _ in range(10**6): pass\nbegan = time.monotonic()")
         saved = await python.save()
@@ -358,7 +358,7 @@ async def test_compromised_worker_cannot_forge_saved_state(node):
             os.ftruncate(file.descriptor, 0)
 
 
-def test_mutated_description_is_refused_or_stays_in_bounds():
+def test_mutated_session_description_is_refused_or_refers_only_to_its_own_data():
     """An accepted description refers only to its own memory and files."""
     rng = random.Random(7)
     files = [SavedFile("a", 2, 5, b"12"), SavedFile("b", 3, 5, None), SavedFile("b/c", 4, 5, "a")]
@@ -402,7 +402,7 @@ def change(tree, rng, strange):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(1800)
-async def test_session_resumes_in_its_own_interpreter_build(tmp_path):
+async def test_session_resumes_with_the_interpreter_build_that_saved_it(tmp_path):
     """The two nodes have interpreters with different initial memories."""
     script = tmp_path / "begin.py"
     script.write_text(

@@ -76,7 +76,9 @@ async def test_bad_key_or_body_is_rejected(service):
     assert (await service("key 1", {"source": "1"}))[0] == 200
 
 
-async def test_exceeded_quotas_return_429_and_503(service, module, monkeypatch):
+async def test_service_returns_429_if_a_user_is_over_quota_and_503_if_the_queue_is_full(
+    service, module, monkeypatch
+):
     service.server.service.used["ada"] = int(module.CPU * 1e6)
     status, answer = await service("key 1", {"source": "1"})
     assert status == 429

@@ -101,7 +101,7 @@ async def test_session_flushes_files_after_each_snippet(node):
         assert (result.reason, result.files) == (Exited(4), {"log": b"1\n2\n2"})
 
 
-async def test_working_directory_and_special_paths_are_consistent(node, tmp_path):
+async def test_snippet_starts_in_an_empty_root_directory_and_can_use_tmp_and_dev_null(node, tmp_path):
     (tmp_path / "a.txt").write_text("x")
     source = """
 import os, pathlib, tempfile

@@ -9,12 +9,12 @@ from wetware.sandbox.source_text import reject_file_name
 @pytest.mark.parametrize(
     "name", ["helo.wat", "examples/helo.wasm", "./app.py", "/srv/my-app.pyz", "~/APP.PY", " app.py\r\n"]
 )
-def test_name_of_a_missing_file_is_rejected(name):
+def test_source_that_looks_like_a_file_name_is_rejected_even_if_no_such_file_exists(name):
     with pytest.raises(LocalError, match=r"looks like a file name.*pathlib\.Path.*no such file"):
         reject_file_name(name)
 
 
-def test_existing_file_with_spaces_in_its_name_is_rejected(tmp_path):
+def test_source_that_is_the_path_of_an_existing_file_is_rejected_even_with_spaces(tmp_path):
     (path := tmp_path / "my app (1).py").touch()
     with pytest.raises(LocalError, match=r"to run the file$"):
         reject_file_name(str(path))

@@ -38,7 +38,7 @@ async def test_standby_pool_fills_after_the_first_run(ready):
     assert "NameError" in (await ready.run("x")).stderr
 
 
-async def test_different_memory_limit_replaces_the_pool(ready):
+async def test_run_with_a_different_memory_limit_replaces_the_standby_processes(ready):
     await ready.run("1")
     before = await waiting(ready)
     assert (await ready.run("1", limits=Limits(memory="64MiB"))).value == 1

@@ -191,7 +191,7 @@ async def test_pause_and_kill_act_on_all_threads(node, tmp_path, where):
     assert await process.monitor() == Killed()
 
 
-async def test_deadlock_and_exit_in_a_thread_end_the_process(node):
+async def test_process_ends_if_its_threads_deadlock_or_one_of_them_calls_os_exit(node):
     result = await node.run(f"{PRELUDE}start(queue.Queue().get).join()")
     assert result.reason == Trapped(DEADLOCK_MESSAGE)
     assert (await node.run(f"{PRELUDE}start(os._exit, 7).join()")).reason == Exited(7)
@@ -200,7 +200,7 @@ async def test_deadlock_and_exit_in_a_thread_end_the_process(node):
 # --- sessions ---
 @pytest.mark.slow
 @BOTH_WAYS
-async def test_threads_survive_snippets_and_interrupts(node, where):
+async def test_threads_keep_running_between_snippets(node, where):
     source = """
 stop = False
 def chatter():
@@ -245,7 +245,7 @@ first, second = (sqlite3.connect("a.db", timeout=60) for _ in range(2)); first.e
 
 
 @BOTH_WAYS
-async def test_save_stops_idle_pool_threads_and_fails_if_other_threads_are_running(node, where):
+async def test_session_can_be_saved_with_idle_thread_pools_but_not_with_running_threads(node, where):
     source = """
 from multiprocessing.pool import ThreadPool
 executor, pool, stop = ThreadPoolExecutor(2), ThreadPool(2), threading.Event()
@@ -279,7 +279,7 @@ await begin("name", function, [], {}, 0.02)"""
 
 
 # --- pools of processes ---
-async def test_process_pools_copy_their_arguments_and_warn_once(node):
+async def test_process_pool_works_on_copies_of_its_arguments_and_warns_that_it_is_not_parallel(node):
     source = """
 import itertools, multiprocessing
 from concurrent.futures import ProcessPoolExecutor

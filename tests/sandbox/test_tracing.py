@@ -35,7 +35,7 @@ def spans(monkeypatch):
     return kept.get_finished_spans
 
 
-async def test_calls_and_requests_are_in_the_trace_of_their_run(spans):
+async def test_trace_of_a_run_includes_its_host_calls_and_http_requests(spans):
     async with WebServer({"/secret": "hello"}) as web:
         options = {"capabilities": {"price": lambda item: 2.5}, "http": f"site.test={web.at}"}
         with traced_run(None, options):
@@ -108,7 +108,7 @@ class TestInside:
         assert [each.name for each in spans()] == ["price", "run"]
         assert spans()[1].attributes["wetware.end"] == "exited with code 0"
 
-    async def test_each_snippet_of_an_interpreter_has_a_span_with_its_calls(self, spans):
+    async def test_each_snippet_has_a_span_that_is_the_parent_of_its_host_calls(self, spans):
         async with Node() as node, node.interpreter(capabilities={"price": lambda: 2.5}) as python:
             for source in ("await price()", "await price() / 0"):
                 await python.run(source)

@@ -12,7 +12,7 @@ from wetware.services.blobs.core.download import (
 SIZE = MAX_BATCH_BYTES
 
 
-def test_single_holder_gets_batched_requests():
+def test_small_chunks_are_requested_from_a_holder_in_one_batch():
     download = Download([SIZE] * 3 + [1] * 5, bytes(8))
     download.offer("a", None)
     asks = [download.next("a", 0.0) for _ in range(4)]
@@ -42,7 +42,7 @@ def a_download(start):
     return download
 
 
-def test_partial_holder_is_asked_only_for_its_chunks():
+def test_holder_of_part_of_a_blob_is_asked_only_for_the_chunks_that_it_has():
     download = Download([SIZE] * 10, bytes([1] + [0] * 9))
     download.offer("a", bytes([0b0000_0101, 0b10]))
     assert [download.next("a", 0.0).first for _ in range(2)] == [2, 9]

@@ -161,7 +161,7 @@ async def test_fetch_fails_when_all_holders_send_corrupt_chunks(blob, fetcher, t
     assert not fetcher.store.cids()
 
 
-async def test_failed_fetch_resumes_without_refetching(blob, fetcher):
+async def test_retrying_a_failed_fetch_downloads_only_the_missing_chunks(blob, fetcher):
     seen = []
 
     def fail(piece):
@@ -204,7 +204,7 @@ async def test_fetch_fails_when_chunks_are_missing_everywhere(blob, fetcher, mon
         await fetcher.fetch(blob.cid)
 
 
-async def test_two_processes_with_one_store_fetch_once(blob, fetcher, monkeypatch):
+async def test_blob_is_downloaded_only_once_if_two_fetchers_share_a_store(blob, fetcher, monkeypatch):
     monkeypatch.setattr("wetware.services.blobs.fetch.POLL_INTERVAL_SECONDS", 0.01)
     gate = asyncio.Event()
     one, two = Kept(blob, gate=gate), Kept(blob)

@@ -131,7 +131,7 @@ def test_copy_never_overwrites(tmp_path, data):
     assert (tmp_path / "late").read_bytes() == b"mine"
 
 
-def test_interrupted_copy_resumes(tmp_path, data):
+def test_interrupted_copy_keeps_the_chunks_that_were_already_written(tmp_path, data):
     blob = scan(data)
     first = LocalDownload(blob.cid, blob.manifest, tmp_path / "copy")
     first.write(1, 1, blob.read_pieces(1, 1))

@@ -54,7 +54,7 @@ def test_paths_with_a_common_prefix_do_not_conflict():
     Manifest([a_file("a"), a_file("a-b"), a_file("a.b/c"), a_file("ab"), a_file("..a/b")], directory=True)
 
 
-def test_name_depth_and_file_count_are_limited(monkeypatch):
+def test_name_length_path_depth_and_number_of_files_are_limited(monkeypatch):
     for path in ("x" * 256, "/".join("x" * 101)):
         with pytest.raises(LimitError):
             Manifest([a_file(path)], directory=True)
@@ -101,7 +101,7 @@ def test_chunk_numbers_map_to_files_and_offsets():
     assert list(blob.run(5, 0)) == []
 
 
-def test_equal_files_are_deduplicated():
+def test_files_with_identical_content_are_stored_once():
     blob = Manifest([a_file("a"), a_file("b"), a_file("c", b"other"), a_file("d", b"")], directory=True)
     assert sorted(blob.contents().values()) == [0, 2]
 

@@ -58,7 +58,7 @@ def test_transfer_uses_constant_memory(fleet, tmp_path, size):
 
 
 @pytest.mark.slow
-def test_killed_node_resumes_its_transfer(fleet, tmp_path):
+def test_node_that_was_killed_during_a_transfer_completes_it_after_a_restart(fleet, tmp_path):
     """The node is killed with SIGKILL during a transfer, and fetches the rest after a restart."""
     large = write_large(tmp_path / "large", 64 << 20)
     one, two = start(fleet, "a"), start(fleet, "b")

@@ -253,7 +253,7 @@ def test_full_disk_raises_limit_error_and_keeps_data(store, tmp_path, monkeypatc
     assert store.read(pinned, "", 0, 9) == b"kept"
 
 
-def test_put_and_remove_do_not_scan_other_blobs(store, tmp_path, monkeypatch):
+def test_adding_or_removing_a_blob_does_not_scan_the_other_blobs(store, tmp_path, monkeypatch):
     others = [put(store, a_file(tmp_path, b"%d" % number)) for number in range(20)]
     looks, scandir, read = [], os.scandir, BlobStore.read_manifest
     monkeypatch.setattr(os, "scandir", lambda path: looks.append(str(path)) or scandir(path))
@@ -264,7 +264,7 @@ def test_put_and_remove_do_not_scan_other_blobs(store, tmp_path, monkeypatch):
     assert not {*others, str(store.root / "contents"), str(store.root / "manifests")} & {*looks}
 
 
-def test_deduplication_does_not_reveal_session_contents(store, tmp_path):
+def test_deduplication_does_not_reveal_the_contents_of_a_saved_session(store, tmp_path):
     """Sending a guess must not reveal whether a saved session contains it."""
     saved = {"session.json": b"{}", "interpreter.image": MANY, "files": b"pin=1234"}
     put(store, write_files(tmp_path / "saved", saved))
@@ -303,7 +303,7 @@ def test_damaged_manifest_counts_as_missing(store, tmp_path):
 
 
 # --- streaming uploads ---
-def test_upload_has_the_same_cid_as_scan(store, tmp_path):
+def test_uploaded_files_get_the_same_cid_as_the_same_files_on_disk(store, tmp_path):
     files = {name: content for name, content in FILES.items() if content is not None}
     upload = Upload(store)
     for name, content in files.items():

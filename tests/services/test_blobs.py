@@ -183,7 +183,7 @@ class Hanging(BlobSource_Server):
 OTHERS = [BlobCid.of(bytes([number])).binary for number in range(8)]
 
 
-async def test_unusable_store_fails_until_repaired(tmp_path):
+async def test_calls_fail_while_the_store_directory_is_unusable_and_succeed_after_a_repair(tmp_path):
     async with blob_nodes(tmp_path, 1) as world:
         (tmp_path / "blobs0").write_bytes(b"")
         with pytest.raises(WetwareError):

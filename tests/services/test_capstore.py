@@ -110,7 +110,7 @@ async def test_compare_and_set_checks_the_version(place):
     assert not await one.delete("leader")
 
 
-async def test_name_of_a_dead_provider_can_be_claimed(place):
+async def test_name_can_be_claimed_again_after_its_provider_dies(place):
     """One of many claimants gets the name. When it dies, another one does."""
     claimants = [place.client(f"claimant {number}") for number in range(5)]
     while claimants:
@@ -193,7 +193,7 @@ async def test_program_gets_the_store_it_was_granted(place):
         handed(True, Session.new())
 
 
-async def test_membrane_attenuates_and_revokes_the_store(place):
+async def test_access_to_the_store_can_be_restricted_and_revoked_with_a_membrane(place):
     store = place.client()
     await store.set("a", Thing())
     membrane = Membrane(only(methods(VersionedStore, "get")))
@@ -280,7 +280,7 @@ async def test_watchers_are_limited(place):
 
 
 # --- failures ---
-async def test_provider_death_marks_its_entry_lost(place):
+async def test_entry_is_marked_as_lost_when_its_provider_dies(place):
     provider, user = place.client("provider"), place.client("user")
     await provider.set("a", Thing())
     held = await user.get("a", BytecodeCache)
@@ -327,7 +327,7 @@ async def test_provider_behind_another_node_is_reachable(place):
         await vat.close()
 
 
-async def test_lost_store_fails_calls_and_watches(place):
+async def test_calls_and_watchers_get_an_error_when_the_connection_to_the_store_is_lost(place):
     user = place.client()
     watching = user.watch()
     await user.set("a", Thing())

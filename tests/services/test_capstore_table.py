@@ -39,7 +39,7 @@ def test_an_unknown_name_is_an_error():
         Table().get("nobody")
 
 
-def test_lost_entry_raises_until_it_is_set_again():
+def test_getting_a_capability_whose_provider_is_gone_raises_until_it_is_set_again():
     table, mine = Table(), quota()
     table.set("a", "old", mine)
     assert table.mark_lost("a", "old")
@@ -68,7 +68,7 @@ def test_invalid_name_is_rejected(name):
         Table().set(name, "x", quota())
 
 
-def test_entries_and_names_are_counted_by_account():
+def test_entries_and_their_name_lengths_count_toward_the_quota_of_their_account():
     table, node = Table(), quota(entries=4)
     mine, theirs = quota(entries=3, names=10, within=node), quota(within=node)
     table.set("a", "x", mine)
@@ -88,7 +88,7 @@ def test_entries_and_names_are_counted_by_account():
     assert table.get("a")[0] == "x"
 
 
-def test_lost_entries_are_evicted_at_the_quota():
+def test_entries_whose_provider_is_gone_are_evicted_when_the_quota_is_reached():
     table, node = Table(), quota()
     mine, theirs = quota(entries=3, within=node), quota(within=node)
     table.set("theirs", "x", theirs)

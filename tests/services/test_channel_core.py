@@ -98,7 +98,7 @@ def test_buffered_channel_blocks_when_full_and_drains_after_close():
     )
 
 
-def test_close_fails_waiting_operations():
+def test_waiting_operations_fail_when_the_channel_is_closed():
     bench = Bench(c=0, d=0)
     tell(bench, "s: c!1\nr: d?\nclose c -> s closed\nclose d -> r closed")
     with pytest.raises(LocalError, match="already closed"):

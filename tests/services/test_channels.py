@@ -148,7 +148,7 @@ async def test_each_value_is_delivered_once_with_two_senders_and_receivers(place
 
 
 # --- nothing is lost ---
-async def test_a_cancelled_receive_loses_nothing(place):
+async def test_no_value_is_lost_when_a_receive_call_is_cancelled(place):
     """The receive is cancelled at every point."""
     for channel in (local_one := Channel.make(str, 4)), place.over(local_one)[1]:
         for moment in range(12):
@@ -166,7 +166,7 @@ async def test_a_cancelled_receive_loses_nothing(place):
             assert not len(local(local_one.capability).host.channel)
 
 
-async def test_cancelled_receives_keep_the_order(place):
+async def test_values_stay_in_order_when_receive_calls_are_cancelled(place):
     _, there = place.over(here := Channel.make(str, 100))
     for number in range(100):
         await here.send(str(number))
@@ -279,7 +279,7 @@ async def test_receive_works_with_an_older_server_that_has_only_the_take_method(
     assert await Channel(lesser, str).receive() == "a"
 
 
-async def test_unbuffered_send_survives_a_dying_receiver(place):
+async def test_unbuffered_value_goes_to_another_receiver_if_the_first_one_dies(place):
     channel = Channel.make(str)
     connection, there = place.over(channel)
     sending = asyncio.ensure_future(channel.send("a"))
@@ -292,7 +292,7 @@ async def test_unbuffered_send_survives_a_dying_receiver(place):
     await sending
 
 
-async def test_close_waits_for_unacknowledged_values(place):
+async def test_receivers_see_the_end_of_a_closed_channel_only_after_all_values_are_acknowledged(place):
     channel = Channel.make(str, 1)
     connection, there = place.over(channel)
     await channel.send("a")
@@ -379,7 +379,7 @@ async def test_operations_fail_when_the_channel_node_dies(place):
 
 
 # --- select ---
-async def test_select_handles_ready_closed_and_empty_cases(place):
+async def test_select_returns_a_ready_or_closed_case_and_requires_at_least_one_case(place):
     a, b = Channel.make(str), Channel.make(str, 1)
     assert await select(a, (a, "x"), wait=False) is None
     assert await select(a, (b, "x")) == (1, None, True)
@@ -454,7 +454,7 @@ async def test_select_across_nodes_supports_receiving_but_not_sending(place):
 
 
 # --- limits ---
-async def test_channel_count_buffered_bytes_and_blocked_calls_are_limited_per_account():
+async def test_each_account_has_quotas_for_channels_for_buffered_bytes_and_for_blocked_calls():
     channels = NodeChannels()
     channels.quotas._account_limits = {"channels": 2, BLOCKED_CALLS_QUOTA: 3, BYTES_QUOTA: 1000}
     vat, theirs = Vat(), Vat(channels.factory_for("somebody"))

@@ -139,7 +139,7 @@ async def test_redirect_targets_are_checked(web, http):
     assert {h.key.lower(): h.value for h in response.headers}["location"] == "/"
 
 
-async def test_secrets_are_added_by_the_host(web):
+async def test_secret_header_reaches_the_server_but_is_hidden_from_the_caller(web):
     made = Http(f"site.test={web.at}", secrets={"site.test:80": {"Authorization": "Bearer s"}})
     response = (await client(made).get(url="http://site.test/")).response
     assert web.asked[-1].headers["authorization"] == "Bearer s"
@@ -219,7 +219,7 @@ async def test_request_times_out(web):
     made.released()
 
 
-async def test_request_count_is_limited_per_grant(web):
+async def test_request_limit_is_shared_by_all_capabilities_derived_from_a_grant(web):
     web.answers["/moved"] = 302, {"Location": "/"}, b""
     made = Http(f"site.test={web.at}", requests=3)
     lesser = (await client(made).narrowed(hosts=["site.test"], methods=[])).requester

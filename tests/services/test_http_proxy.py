@@ -85,7 +85,9 @@ class Site:
         (ANSWER, {}, GET + b"X: " + b"a" * 70_000 + b"\r\n\r\n", 431, "maximum 128 headers"),
     ],
 )
-async def test_only_ungranted_requests_get_403(answer, granted, request_, status, reason):
+async def test_proxy_returns_403_only_for_requests_that_the_grant_does_not_allow(
+    answer, granted, request_, status, reason
+):
     async with Site(answer) as site:
         http = Http(site.at, **granted)
         told = await ask(http, request_)

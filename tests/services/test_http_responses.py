@@ -81,7 +81,7 @@ def test_chunk_size_may_have_trailing_spaces():
         (LENGTH.replace(b"HTTP/1.1", b"HTTP/1.0"), False),
     ],
 )
-def test_keep_alive_is_detected(answer, persistent):
+def test_parser_reports_whether_the_connection_can_be_reused(answer, persistent):
     for pieces in ((answer,), (answer[:-4], answer[-4:])):
         parser, _ = read(*pieces)
         assert parser.complete

@@ -70,7 +70,7 @@ def test_relative_location_is_resolved():
 
 
 # --- headers ---
-def test_connection_headers_are_replaced():
+def test_host_and_hop_by_hop_headers_from_the_caller_are_not_sent():
     given = (("Host", "other.org"), ("Connection", "close"), ("Transfer-Encoding", "x"), ("X-One", "1"))
     headers, unpacks = outgoing_headers(request(headers=given), ())
     assert headers == (

@@ -44,7 +44,7 @@ async def test_policy_grants_network_access_by_name(tmp_path, names):
                 assert bytes((await http.get(url="http://site.test/")).response.body) == b"hello"
 
 
-async def test_policy_leash_counts_across_logins(tmp_path):
+async def test_call_limit_in_a_policy_is_shared_by_all_logins_of_an_account(tmp_path):
     policy = Policy.parse(
         '[login]\npolicy = "allow"\ngrant = ["http"]\n[login.leash.http]\nmost = { GET = 1 }'
     )

@@ -141,7 +141,7 @@ def test_special_address_is_allowed_when_granted_explicitly():
     assert allowed.find("fd00::1", 80).addresses == (ip_address("fd00::1"),)
 
 
-def test_most_specific_entry_wins():
+def test_most_specific_host_pattern_determines_the_address():
     allowed = allow("*=127.0.0.1", "*.site.test=127.0.0.2", "*.b.site.test=127.0.0.3", "site.test")
     for host, address in [
         ("x.org", "127.0.0.1"),
@@ -232,7 +232,7 @@ async def test_special_addresses_from_dns_are_skipped(address):
     assert outside.connected == [(PUBLIC, 80)]
 
 
-async def test_pinned_address_skips_the_resolver():
+async def test_host_that_is_granted_with_a_fixed_address_is_not_looked_up_in_dns():
     outside = Outside()
     route = allow("*.site.test=127.0.0.1:8080").find("a.site.test", 80)
     assert await outside.dialer.open(route) == "socket to 127.0.0.1"

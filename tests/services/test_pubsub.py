@@ -239,7 +239,7 @@ async def test_revoked_account_loses_topics_and_subscriptions(node):
 
 
 @pytest.mark.interpreted  # patches a constant
-async def test_quotas_of_idle_accounts_are_dropped(node, monkeypatch):
+async def test_quota_records_of_idle_accounts_are_discarded_when_there_are_too_many(node, monkeypatch):
     monkeypatch.setattr(quota_module, "MAX_ACCOUNTS", 4)
     kept = await join(node.router(0), "kept")
     for number in range(1, 20):
@@ -284,7 +284,7 @@ async def test_reader_without_packed_message_support_still_works(node):
     await ended(call)
 
 
-async def test_inconsistent_packed_sizes_fail_only_that_handle(node):
+async def test_batch_with_wrong_message_sizes_causes_an_error_only_on_the_handle_that_sent_it(node):
     topic, bad = await join(node.router(), "news"), await join(node.router(), "news")
     async with topic.subscribe() as messages:
         await bad.capability.publish_row(sizes=[3, 1], contents=b"abc")

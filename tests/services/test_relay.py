@@ -88,7 +88,7 @@ async def test_batch_is_encoded_once_for_all_nodes(monkeypatch):
     assert len(written) == 1
 
 
-async def test_cut_connection_is_reopened():
+async def test_relay_reconnects_after_its_connection_is_cut():
     async with PubSubNetwork(2) as posts, listening(posts[0]) as (messages,):
         topic = await posts[1].topic()
         await topic.publish(b"1")

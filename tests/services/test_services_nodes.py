@@ -53,7 +53,7 @@ async def test_a_channel_is_found_and_used_through_another_node(three):
     assert [value async for value in found] == []
 
 
-async def test_program_that_holds_its_own_executor_still_ends_with_its_client(tmp_path):
+async def test_program_is_killed_when_its_client_disconnects_even_if_it_holds_an_executor(tmp_path):
     """The program holds its own executor, not the one that spawned it."""
     program = SLEEP.replace(b"(memory", FD_WRITE + b"(memory", 1)  # so that it can request its session
     async with asyncio.timeout(TIMEOUT_SECONDS), Node() as node, NodeFactory(tmp_path) as place:

@@ -52,7 +52,7 @@ def test_wrong_signer_or_domain_is_rejected():
         {"first": 2**64 - 1, "sizes": [1], "contents": b"a"},
     ],
 )
-def test_signed_invalid_batch_is_rejected(fields):
+def test_invalid_batch_is_rejected_even_if_it_is_correctly_signed(fields):
     with pytest.raises(BatchError):
         decode_batch(KEY.peer, *signed(**fields))
 

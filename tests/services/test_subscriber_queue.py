@@ -85,7 +85,7 @@ def test_queue_is_bounded_in_bytes():
     assert read(box) == (51, [])
 
 
-def test_account_quota_drops_only_from_the_overflowing_queue():
+def test_queue_that_exceeds_the_account_quota_drops_only_its_own_messages():
     """An account's queues share one quota, but a queue evicts only its own messages."""
     shared = quota(1000)
     one, _ = mailbox(1000, quota=shared)

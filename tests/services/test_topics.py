@@ -193,7 +193,7 @@ def test_gaps_are_counted_and_duplicates_dropped():
     assert core.topics.ignored == 4
 
 
-def test_announced_sequence_number_excludes_unsent_messages():
+def test_topic_position_does_not_count_messages_that_are_not_yet_sent():
     core = Core()
     hold = core.join()
     core.topics.set_peer_subscriptions(OTHER, ["news"], 0.0)

@@ -85,7 +85,7 @@ async def test_files_persist_between_programs(world, files):
     assert (await files(there, "read", "/data/a"))[0] == 1  # a program without a grant has no access
 
 
-async def test_subdirectory_is_created_on_use_and_confines_access(world, files):
+async def test_subdirectory_of_a_volume_is_created_on_first_use_and_cannot_be_escaped(world, files):
     there = await world.client()
     deep = await inner(there.volume("kept"), "one", "two")
     assert not list(world.kept.iterdir())

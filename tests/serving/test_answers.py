@@ -49,7 +49,7 @@ def test_bodyless_status_drops_the_body(status):
     assert b"length" not in content
 
 
-def test_connection_headers_of_the_application_are_replaced_by_the_node():
+def test_node_replaces_the_hop_by_hop_headers_that_the_application_sets():
     closing = answer()
     content = closing.encode_head(
         200, b"Connection: close\r\nTransfer-Encoding: gzip\r\nx: y\r\n", b"a", DATE, whole=True

@@ -201,7 +201,7 @@ def test_chunk_framing_overhead_is_bounded():
 
 
 # --- closing
-def test_early_response_drains_the_request_before_closing():
+def test_rest_of_the_request_is_discarded_for_a_limited_time_after_an_early_response():
     """The rest is read and discarded, because closing could reset the connection and lose the response."""
     talk = ScriptedConnection()
     talk.says(CHUNKED, b"2\r\nhe\r\n")
@@ -244,7 +244,7 @@ def test_half_closed_client_still_gets_its_responses():
     assert not talk.connection.eof_received(), "half a request is none"
 
 
-def test_truncated_unframed_response_aborts_the_connection():
+def test_connection_is_aborted_if_the_program_ends_in_the_middle_of_a_response():
     for version, end in ((b"HTTP/1.0", "reset"), (b"HTTP/1.1", "aborted")):
         talk = ScriptedConnection()
         talk.says(GET.replace(b"HTTP/1.1", version))

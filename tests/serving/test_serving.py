@@ -123,7 +123,7 @@ async def test_slow_client_applies_backpressure(node):
         assert len((await client.answer()).body) == 60_000_000
 
 
-async def test_pipelining_without_reading_is_bounded(node):
+async def test_server_stops_answering_pipelined_requests_while_the_client_does_not_read(node):
     process = await served(node)
     async with Client(process.site.address) as client:
         client.writer.write(b"GET /stream?1x60000 HTTP/1.1\r\nhost: a\r\n\r\n" * 1500)
@@ -300,7 +300,7 @@ async def test_requests_are_spread_over_several_processes(node):
     assert [answer.status for answer in await asyncio.gather(*waiting)] == [502] * 3
 
 
-async def test_fresh_mode_uses_a_process_per_request(node):
+async def test_each_request_gets_a_new_process_if_the_fresh_option_is_set(node):
     process = await served(node, Serve("127.0.0.1:0", processes=2, fresh=True))
     async with Client(process.site.address) as client:
         assert {(await client.ask("/count")).body for _ in range(5)} == {b"1"}
@@ -368,7 +368,9 @@ async def test_drain_finishes_in_flight_requests(node):
 
 
 @pytest.mark.parametrize("fresh", [False, True])
-async def test_drain_serves_connections_not_yet_accepted(node, fresh, monkeypatch):
+async def test_draining_site_still_serves_connections_that_were_waiting_to_be_accepted(
+    node, fresh, monkeypatch
+):
     """Clients have connected, but the site has not accepted them yet when the drain starts."""
     monkeypatch.setattr("wetware.serving.site.LINGER_SECONDS", 60)
     site = (await served(node, Serve("127.0.0.1:0", fresh=fresh, processes=1))).site

@@ -43,7 +43,7 @@ async def app(scope, receive, send):
         ("localhost:80", "127.0.0.1:80", False),
     ],
 )
-def test_grant_permits_matching_addresses(granted, asked, permitted):
+def test_grant_permits_only_the_addresses_that_match_it(granted, asked, permitted):
     assert AddressGrants.parse([granted]).permits(parse_address(asked)) is permitted
 
 

@@ -90,7 +90,7 @@ def test_request_without_upgrade_is_plain_http(hello):
     assert talk.heard.endswith(b"a page")
 
 
-def test_frames_sent_before_accept_are_kept():
+def test_frames_that_arrive_before_the_websocket_is_accepted_are_delivered():
     client = Connection(ConnectionType.CLIENT)
     chat = Chat(early=client.send(TextMessage("early")))
     assert chat.worker.told[-1][2] == "early"
@@ -139,7 +139,7 @@ def test_oversized_message_closes_with_1009():
     assert (closed.code, chat.transport.end) == (1009, "half")
 
 
-def test_empty_messages_trigger_backpressure():
+def test_flood_of_empty_messages_makes_the_server_pause_reading():
     chat = Chat()
     for _ in range(10_000):
         chat.sends(TextMessage(""))

@@ -151,7 +151,7 @@ class TestInside:
         result = await node.run(program(PROGRAM), capabilities=GIVEN, isolation=isolation)
         assert (result.stdout.splitlines(), result.stderr) == (SAID, "")
 
-    async def test_serving_processes_share_one_object(self, node, program):
+    async def test_all_processes_of_a_site_call_the_same_host_object(self, node, program):
         serve = Serve("127.0.0.1:0", processes=2)
         process = await node.spawn(program(APP), serve=serve, capabilities=GIVEN)
         assert await process.site.ready()
@@ -164,7 +164,7 @@ class TestInside:
         source = "from wetware.guest import granted\nawait granted('price')('tea') + await price('tea')"
         assert (await node.run(source, capabilities=GIVEN)).value == 5.0
 
-    async def test_program_passes_capabilities_to_a_child(self, node, program):
+    async def test_program_can_pass_its_capabilities_to_a_child_process(self, node, program):
         result = await node.run(program(PARENT), capabilities=GIVEN, executor=True)
         assert (result.stdout, result.stderr) == ("21 2.5\n", "")
 

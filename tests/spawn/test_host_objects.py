@@ -36,7 +36,7 @@ class Notes:
         return "private"
 
 
-def test_unknown_method_or_plain_value_is_rejected():
+def test_exporting_an_unknown_method_or_a_plain_value_is_an_error():
     with pytest.raises(LocalError, match="no public method 'delete'"):
         exported(Notes, only=["delete"])
     with pytest.raises(LocalError, match="pass plain data in the `values`"):

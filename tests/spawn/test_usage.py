@@ -117,7 +117,7 @@ class TestInside:
                 assert (usage.calls, usage.requests) == (3, 2)
                 assert usage.bytes > 500
 
-    async def test_usage_covers_serving_processes(self, node, tmp_path):
+    async def test_usage_includes_the_processes_that_serve_requests(self, node, tmp_path):
         path, usage = tmp_path / "app.py", Usage()
         path.write_text(APP)
         serve = Serve("127.0.0.1:0", fresh=True)

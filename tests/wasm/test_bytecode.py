@@ -33,7 +33,7 @@ def test_empty_program_can_be_cached():
     cache.unpin(cid)
 
 
-def test_claimed_cid_is_verified():
+def test_program_is_refused_if_it_does_not_match_the_expected_cid():
     cache = BytecodeCache()
     assert cache.put(b"hello", expected=Cid.of(b"hello")) == Cid.of(b"hello")
     with pytest.raises(CidMismatchError, match="fetch them again"):

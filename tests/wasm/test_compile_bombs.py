@@ -100,7 +100,7 @@ async def test_compilation_stops_when_its_last_waiter_cancels(node):
     await none_but(before)
 
 
-async def test_load_after_a_cancelled_compilation_starts_again(node):
+async def test_loading_a_program_again_after_a_cancellation_starts_a_new_compilation(node):
     before = children()
     first = asyncio.create_task(node.load(BOMB))
     await compiling_now(before)
@@ -126,7 +126,7 @@ async def test_closing_the_node_stops_compilation():
     assert children() <= before
 
 
-async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
+async def test_compiler_waits_for_the_thread_of_a_cancelled_load_before_it_closes(node, monkeypatch):
     """A compiling thread uses the engine, which must not be closed meanwhile."""
     done = []
     compile_here = compiler_module.Compiler._compile_in_process
@@ -149,7 +149,7 @@ async def test_cancelled_load_waits_for_its_thread(node, monkeypatch):
 
 
 @pytest.mark.parametrize("bomb", [nested_loops, loops_over_many_variables])
-async def test_only_tiny_programs_compile_in_process(node, bomb, monkeypatch):
+async def test_only_tiny_programs_are_compiled_without_a_child_process(node, bomb, monkeypatch):
     """The threshold is the code size. Anything larger compiles in a child process."""
     asked = []
 

@@ -118,7 +118,7 @@ def test_world_writable_entry_is_refused(cache):
     assert not path.exists()
 
 
-def test_links_and_pipes_are_refused(cache, tmp_path):
+def test_cache_entry_that_is_a_symlink_or_a_fifo_is_ignored(cache, tmp_path):
     real = cache.store(key(1), CODE)
     (cache.directory / f"{key(2)}.cwasm").symlink_to(real)
     assert cache.find(key(2)) is None
@@ -292,7 +292,7 @@ def test_corrupt_secret_is_regenerated(cache):
     assert CompiledCache(cache.directory).find(key())
 
 
-def test_secret_works_without_hard_link_support(tmp_path, monkeypatch):
+def test_cache_secret_can_be_created_on_a_file_system_without_hard_links(tmp_path, monkeypatch):
     def unsupported(self, target):
         raise PermissionError(1, "Operation not permitted")
 
@@ -350,7 +350,7 @@ def test_cache_root_is_taken_from_environment_variables(monkeypatch, tmp_path):
     assert cache_root() == tmp_path / "h" / ".cache" / "wetware"
 
 
-def test_overlapping_paths_are_detected(cache, tmp_path):
+def test_cache_reports_whether_a_path_overlaps_its_directory(cache, tmp_path):
     inside = cache.directory / "inside"
     inside.mkdir()
     link = tmp_path / "link"
@@ -373,7 +373,7 @@ def test_overlapping_paths_are_detected(cache, tmp_path):
         assert not cache.overlaps(path), path
 
 
-def test_storing_does_not_list_the_directory_each_time(tmp_path, monkeypatch):
+def test_cache_does_not_scan_its_directory_every_time_an_entry_is_stored(tmp_path, monkeypatch):
     """The cost of storing does not grow with the cache's size, either below or at the limit."""
     cache = CompiledCache(tmp_path / "cache", max_bytes=1000 * (100 + TRAILER))
     listed = []

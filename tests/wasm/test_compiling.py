@@ -67,7 +67,7 @@ async def test_result_is_written_to_the_output_file(output):
     assert await run(output, "reverse") == b"edocetyb"
 
 
-async def test_large_and_empty_bytecode_are_transferred(output):
+async def test_bytecode_reaches_the_compiler_process_whether_it_is_large_or_empty(output):
     bytecode = os.urandom(5_000_001)
     assert await run(output, "reverse", bytecode) == bytecode[::-1]
     assert await run(output, "reverse", b"") == b""
@@ -135,7 +135,7 @@ async def test_memory_limit_is_reported(output, compiler):
     assert (error.value.limit, error.value.allowed) == ("compile-memory", 4 << 30)
 
 
-async def test_real_compiler_out_of_memory_is_reported(output):
+async def test_wasmtime_running_out_of_memory_raises_compile_limit_error(output):
     """The address space is too small, so the engine aborts, while this process survives."""
     functions = "".join(f"(func (drop (i32.const {n})))" for n in range(60_000))
     binary = bytes(wasmtime.wat2wasm(f"(module {functions})"))

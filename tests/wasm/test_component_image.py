@@ -13,7 +13,7 @@ def component(*modules):
     return wat_to_wasm(f"(component {' '.join(f'(core module {module})' for module in modules)})".encode())
 
 
-def test_data_segments_become_memory_content():
+def test_data_segments_are_moved_from_the_component_into_a_memory_image():
     """Each segment is placed at its offset, later ones overwrite earlier ones, and the rest is unchanged."""
     function = '(func (export "f") (result i32) (i32.load (i32.const 8)))'
     data = '(data (i32.const 8) "hello") (data (i32.const 65530) "end") (data (i32.const 9) "EL")'

@@ -80,7 +80,7 @@ def test_confined_process_can_access_only_its_grants(tmp_path, port):
 
 
 @pytest.mark.skipif(not landlock_version(), reason="this kernel has no Landlock")
-def test_modes_cannot_be_changed_without_a_writable_directory(tmp_path, port):
+def test_file_permissions_cannot_be_changed_without_a_writable_directory(tmp_path, port):
     (tmp_path / "file").write_text("content")
     assert done_by(tmp_path, "", port, granted=True) == ["read what was granted", "take memory"]
 

@@ -131,7 +131,7 @@ def test_write_beyond_capacity_is_short_or_refused(tree, memory):
     write(tree, "tmp/b", b"1")
 
 
-def test_unlinked_file_is_freed_on_last_close(tree, memory):
+def test_space_of_a_deleted_file_is_freed_when_its_last_descriptor_is_closed(tree, memory):
     before = memory.held
     number = opened(tree, "a", CREATE, write=True)
     tree.write(number, bytes(1000), 0)

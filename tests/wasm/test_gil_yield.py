@@ -49,7 +49,7 @@ def test_busy_loop_yields_the_gil(time):
     assert PAUSE_SECONDS <= BUSY_LOOK / 20
 
 
-def test_slow_machine_scales_the_yield_time_and_the_check_interval_equally():
+def test_yield_time_and_check_interval_grow_by_the_same_factor_on_a_slow_machine():
     time = Time(seconds=8 * PAUSE_SECONDS)
     time.gil_yield.begin()
     assert [time.passes(1.0) for _ in range(3)] == [8 * BUSY_LOOK] * 3

@@ -39,7 +39,7 @@ def watch(roused):
     return SimpleNamespace(lock=threading.Lock(), start_watching=roused.append)
 
 
-def test_computing_guest_is_signalled_while_events_are_pending(pipe, watch):
+def test_busy_guest_is_signalled_while_a_message_from_the_node_is_unread(pipe, watch):
     guest = Guest()
     signals = SignalInterrupter(guest, watch, pipe[0])
     signals.begin()
@@ -68,7 +68,7 @@ def test_a_guest_is_signalled_until_it_has_read_its_stdin(pipe, watch):
     assert guest.signals == 1
 
 
-def test_watcher_thread_sleeps_only_while_the_guest_is_idle(pipe, watch, roused):
+def test_watcher_thread_is_kept_awake_only_while_the_guest_is_busy(pipe, watch, roused):
     signals = SignalInterrupter(Guest(), watch, pipe[0])
     signals.begin()
     roused.clear()

@@ -46,7 +46,9 @@ def write(memory, rng, count):
 
 @pytest.mark.parametrize("resident", [ROOM, 8 * PAGE, PAGE])
 @pytest.mark.parametrize("seed", range(4))
-def test_reset_removes_all_previous_writes(pages, image, content, monkeypatch, resident, seed):
+def test_resetting_a_memory_restores_the_content_of_its_image(
+    pages, image, content, monkeypatch, resident, seed
+):
     """This holds for any amount written, even if only part of the memory stays resident."""
     monkeypatch.setattr(dirty_pages, "MAX_RESIDENT_BYTES", resident)
     rng = random.Random(seed)
@@ -82,7 +84,7 @@ def test_new_image_matches_its_source_memory(pages, image, monkeypatch, resident
     assert held(_Memory(image, ROOM)) != wanted
 
 
-def test_growth_beyond_the_reservation_fails(image):
+def test_memory_cannot_grow_beyond_its_reserved_address_range(image):
     memory = _Memory(image, ROOM)
     with pytest.raises(OSError, match="memory"):
         memory.grow(ROOM + PAGE)

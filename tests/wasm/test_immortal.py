@@ -17,7 +17,7 @@ def noted(objects, instructions):
     return MARK + struct.pack(f"<{len(numbers)}I", *numbers)
 
 
-def test_recorded_objects_become_immortal():
+def test_listed_objects_get_the_immortal_reference_count():
     memory = bytearray(4096)
     counts = {64: 1, 128: 7, 192: IMMORTAL + 5, 256: 0, 320: 3}
     for place, count in counts.items():
@@ -31,7 +31,7 @@ def test_recorded_objects_become_immortal():
     assert memory[400:406] == bytes((LOAD_IMMORTAL, LOAD, LOAD_IMMORTAL, 0, 1, 2))
 
 
-def test_unexpected_instruction_leaves_memory_unchanged():
+def test_memory_is_unchanged_if_a_listed_offset_holds_an_unexpected_instruction():
     """This happens if the recorded offsets belong to a different Python build."""
     memory = bytearray(b"\1\0\0\0" * 100) + noted([16], [8])
     before = bytes(memory)

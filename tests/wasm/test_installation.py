@@ -30,7 +30,7 @@ for use in (lambda: wetware.Node, lambda: asyncio.run(_Child.start(low_priority=
 
 
 @pytest.mark.parametrize("how", ["upgraded", "removed"])
-def test_import_after_package_replacement_is_refused(tmp_path, how):
+def test_import_is_refused_after_the_installed_package_has_been_replaced(tmp_path, how):
     shutil.copytree(SRC, tmp_path / "src", ignore=shutil.ignore_patterns("__pycache__"))
     done = subprocess.run(
         [sys.executable, "-P", "-c", PROGRAM, how],

@@ -98,7 +98,7 @@ def test_library_traps_before_it_overflows_its_stack(lowered):
     assert not any(memory.read(store, 0, 14_000))
 
 
-def test_library_is_rewritten_only_if_no_folder_has_its_prepared_form(tmp_path, monkeypatch):
+def test_library_is_rewritten_only_if_no_intact_rewritten_copy_is_on_disk(tmp_path, monkeypatch):
     text = f"""{BASES} {MEMORY} (import "env" "__stack_pointer" (global (mut i32)))
       (data (global.get 0) "data") (elem (global.get 1) func $f) (start $f) (tag $e (param i32))
       (func $f (global.set 2 (i32.const 8))) (func try i32.const 1 throw $e catch $e rethrow 0 end)"""
@@ -127,7 +127,7 @@ def empty_interpreter():
     return Interpreter(library("", name="interpreter"), {}, {}, 65536, 10)
 
 
-def test_libraries_share_named_tags_but_not_private_ones():
+def test_libraries_share_an_exception_tag_only_if_it_is_exported():
     defining = library('(tag (export "error") (param i32)) (tag (param f64))')
     importing = library('(import "env" "error" (tag (param i32))) (tag (param f64))', name="/two.so")
     layout = Layout(empty_interpreter(), [defining, importing])

@@ -150,7 +150,7 @@ def mapped(begin, end):
 
 
 @pytest.mark.parametrize("size", [0, WASM_PAGE, 5 * WASM_PAGE])
-def test_reservation_and_guard_region_are_mapped(size):
+def test_reserved_address_range_is_inaccessible_beyond_the_current_memory_size(size):
     reserved, guard = 4 << 30, 32 << 20
     memory = Memory(size, reserved, guard)
     for _ in range(3):

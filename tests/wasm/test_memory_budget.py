@@ -42,7 +42,7 @@ def grown(tables, cap):
 
 
 @given(MEMORIES, TABLES, LIMITS)
-def test_the_total_never_exceeds_the_limit(memories, tables, limit):
+def test_budgets_for_memories_and_tables_add_up_to_the_memory_limit(memories, tables, limit):
     at_first = sum(memory.minimum_bytes for memory in memories)
     least = max((table.minimum for table in tables), default=0)
     if at_first + grown(tables, least) > limit:

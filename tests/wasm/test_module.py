@@ -194,7 +194,7 @@ SHAPES = {
 
 
 @pytest.mark.parametrize("shape", SHAPES)
-def test_newer_proposals_are_parsed(engine, shape):
+def test_modules_that_use_newer_webassembly_features_are_parsed(engine, shape):
     text, memories, tables = SHAPES[shape]
     binary = wat(text)
     wasmtime.Module.validate(engine, binary)
@@ -238,7 +238,7 @@ KINDS = {
 
 
 @pytest.mark.parametrize("head", KINDS, ids=lambda head: repr(head[:20]))
-def test_kind_is_detected_from_the_header(head):
+def test_kind_of_a_binary_is_detected_from_its_header(head):
     assert kind_of(head) is KINDS[head]
 
 

@@ -104,7 +104,7 @@ async def test_later_node_reuses_and_extends_the_cache_of_an_earlier_one(open_co
     assert compiler.closed == 2
 
 
-async def test_idle_compiler_is_closed_and_its_results_saved(open_code, compiler, monkeypatch):
+async def test_idle_compiler_is_closed_and_its_results_are_saved(open_code, compiler, monkeypatch):
     monkeypatch.setattr(module_code, "IDLE_SECONDS", 0)
     code = open_code()
     assert await Process().ask(code, "a.py") == b"A = 1"
@@ -159,7 +159,9 @@ async def test_module_that_crashes_the_compiler_is_not_retried(open_code, compil
     await again.close()
 
 
-async def test_unavailable_compiler_falls_back_and_is_retried(open_code, compiler):
+async def test_request_returns_no_code_while_the_compiler_is_unavailable_and_succeeds_later(
+    open_code, compiler
+):
     compiler.refuses = True
     code = open_code()
     assert await Process().ask(code, "a.py") == b""
@@ -197,7 +199,7 @@ async def test_unknown_path_returns_no_code_immediately(open_code, compiler):
     assert not compiler.started
 
 
-async def test_close_answers_waiters_and_saves_finished_work(open_code, compiler):
+async def test_closing_ends_pending_requests_and_saves_the_modules_already_compiled(open_code, compiler):
     code = open_code()
     await Process().ask(code, "a.py")
     compiler.gate = asyncio.Event()

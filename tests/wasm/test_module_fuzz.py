@@ -118,7 +118,7 @@ def test_scan_for_grow_instructions_tolerates_mutated_code(seed):
             continue
 
 
-def test_parser_agrees_with_wasmtime_on_mutated_modules_that_it_accepts():
+def test_parser_accepts_every_mutated_module_that_wasmtime_accepts():
     """We accept every mutation that the engine accepts, with the same imports and exports."""
     config = wasmtime.Config()
     config.wasm_gc = config.wasm_function_references = config.wasm_exceptions = True

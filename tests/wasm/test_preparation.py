@@ -64,7 +64,7 @@ async def test_a_start_function_opens_and_reads_a_file(node, tmp_path):
     assert await ran(node, OPENS, dirs=[Dir(tmp_path, "/")]) == (Exited(0), b"content\nlater\n")
 
 
-async def test_cached_program_behaves_the_same(cache, tmp_path):
+async def test_start_function_also_runs_when_the_program_is_loaded_from_the_cache(cache, tmp_path):
     (tmp_path / "file").write_bytes(b"content\n")
     for _ in range(2):
         async with Node(runners=1, cache_dir=cache) as other:

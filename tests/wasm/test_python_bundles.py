@@ -52,7 +52,7 @@ def test_archive_depends_only_on_names_and_contents(tmp_path, app):
     assert bundle(str(other)) != first
 
 
-def test_unrelated_files_are_excluded(app):
+def test_hidden_files_tests_and_build_output_are_left_out_of_the_bundle(app):
     folder = app(
         {
             ".git/config": "",
@@ -137,7 +137,7 @@ def test_a_wheel_is_unpacked_beside_the_program(tmp_path):
         ("cp314-cp314-wasm32_wasi", {"tiny/libz.so": b"\0asm"}, r"native code \(tiny/libz\.so"),
     ],
 )
-def test_native_code_is_refused_by_name(tmp_path, tag, files, says):
+def test_wheel_with_native_code_is_refused_with_an_error_that_names_the_package(tmp_path, tag, files, says):
     path = make_wheel(tmp_path, "tiny", files=files, tag=tag)
     with pytest.raises(NativeCodeError, match=says) as refused:
         read_wheel(path)
@@ -194,7 +194,7 @@ def test_program_must_not_shadow_a_package(tmp_path):
         ({"requirements.txt": "tiny", "pyproject.toml": "[no toml"}, "requirements.txt", ()),
     ],
 )
-def test_folder_requirements_are_found(app, files, source, requirements):
+def test_requirements_are_read_from_the_files_in_the_program_folder(app, files, source, requirements):
     found = read_dependencies(app(files))
     assert (found.source and found.source.name, found.requirements) == (source, requirements)
 
@@ -251,12 +251,12 @@ def test_invalid_pyproject_is_reported(app, text):
 
 
 # --- building ---
-def test_build_without_packages_equals_the_folder_bundle(app):
+def test_building_a_folder_that_needs_no_packages_gives_the_same_archive_as_bundling_it(app):
     folder = app({"tiny.py": "", "requirements.txt": ""})
     assert build(folder).content == bundle(str(folder))
 
 
-def test_all_local_wheels_are_bundled_without_requirements(app):
+def test_all_local_wheels_are_bundled_if_no_requirements_are_declared(app):
     folder = app({})
     make_wheel(folder / "wheels", "tiny", files=TINY)
     built = build(folder)
@@ -264,7 +264,7 @@ def test_all_local_wheels_are_bundled_without_requirements(app):
     assert unbundle(built.content)["tiny/__init__.py"] == TINY["tiny/__init__.py"].encode()
 
 
-def test_requirements_and_dependencies_come_from_local_wheels(app, tmp_path):
+def test_requirements_and_their_dependencies_are_installed_from_local_wheels(app, tmp_path):
     folder = app({"pyproject.toml": '[project]\nname = "x"\ndependencies = ["Tiny.Two"]'})
     shelf = tmp_path / "shelf"
     make_wheel(folder / "wheels", "tiny_two", files={"tiny_two.py": ""}, requires=["base>=2"])
@@ -323,7 +323,7 @@ def test_invalid_requirement_is_reported(app, tmp_path):
         build(app({"requirements.txt": "==nonsense=="}), links=[tmp_path])
 
 
-def test_program_modules_do_not_shadow_pip_imports(app, tmp_path):
+def test_modules_of_the_program_do_not_shadow_the_modules_that_pip_imports(app, tmp_path):
     folder = app({"requirements.txt": "tiny", "tempfile.py": "raise RuntimeError", "pip/__init__.py": "1/0"})
     make_wheel(tmp_path, "tiny", files=TINY)
     assert len(build(folder, links=[tmp_path]).wheels) == 1
@@ -363,7 +363,7 @@ def accelerated(app):
     return folder
 
 
-def test_optional_native_speedups_are_omitted(accelerated):
+def test_package_with_optional_native_code_is_bundled_without_that_code(accelerated):
     """No code of the package is run, and the build is reproducible."""
     said = []
     built = build(accelerated, say=said.append)

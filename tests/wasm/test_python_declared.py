@@ -62,7 +62,7 @@ def test_poetry_project_dependencies_are_read(project):
     assert found.ignored == ("the groups of pyproject.toml are ignored: test",)
 
 
-def test_ignored_groups_and_extras_are_reported(project):
+def test_dependency_groups_and_extras_are_reported_as_ignored(project):
     found = project(
         '[project]\nname = "p"\ndependencies = ["six"]\noptional-dependencies = { plot = ["x"] }\n'
         '[dependency-groups]\ndev = ["pytest"]\ndocs = ["y"]\n'
@@ -74,7 +74,7 @@ def test_ignored_groups_and_extras_are_reported(project):
     )
 
 
-def test_dynamic_and_pipfile_dependencies_are_reported(project):
+def test_dynamic_dependencies_and_a_pipfile_are_reported_as_ignored(project):
     found = project('[project]\nname = "p"\ndynamic = ["dependencies"]\n')
     assert "dynamic" in found.ignored[0]
     assert read_dependencies(found.folder).ignored == found.ignored

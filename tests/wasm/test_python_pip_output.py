@@ -87,7 +87,7 @@ def test_native_packages_are_identified():
     assert output.native([("maths", "3.0")]) == ["shapes-core"]
 
 
-def test_prereleases_are_ignored():
+def test_skipped_prerelease_is_not_reported_as_a_downgrade():
     lines = [f"{SKIPPED}{INDEX}/shapes-2.0rc1-cp314-cp314-linux_x86_64.whl (from {INDEX})"]
     assert told(lines, ("shapes", "1.9"))[1] == []
 

@@ -56,7 +56,7 @@ def test_path_inside_the_directory_is_found(inside, path, kind):
         *("/proc/self/fd/0", "file/below", "fifo", "socket", "x" * 5000),
     ],
 )
-def test_other_paths_fall_back_to_the_engine(inside, path):
+def test_path_that_the_quick_lookup_cannot_resolve_is_left_to_the_engine(inside, path):
     assert inside.find(0, path, follow=True) is None
 
 

@@ -53,7 +53,7 @@ async def test_crash_after_a_failed_grow_is_reported_as_the_memory_limit(node, s
     ],
     ids=["survived", "granted", "beyond its own maximum", "granted, and then another end"],
 )
-async def test_other_exit_reasons_are_unchanged(node, source, reason):
+async def test_exit_unrelated_to_table_growth_is_not_reported_as_the_memory_limit(node, source, reason):
     process = await node.spawn(source, limits=SMALL)
     assert await process.monitor() == reason
 

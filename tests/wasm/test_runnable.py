@@ -111,7 +111,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("text", CASES)
-def test_all_problems_are_reported(text):
+def test_check_reports_every_reason_why_a_module_cannot_run(text):
     found = problems(text)
     assert [type(problem) for problem in found] == [kind for kind, _ in CASES[text]]
     for problem, (_, message) in zip(found, CASES[text], strict=True):

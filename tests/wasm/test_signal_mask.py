@@ -77,7 +77,7 @@ def test_signal_handler_restored_after_the_last_node_closes_still_runs(handler):
     assert handler.frames == [1]
 
 
-def test_mask_can_be_released_on_another_thread(handler):
+def test_signal_mask_can_be_released_from_a_thread_other_than_the_main_one(handler):
     """A runner does this if the loop closed before its node. Only the main thread can set handlers."""
     mask = SignalMask.acquire("node")
     thread = threading.Thread(target=mask.release, args=["node"])

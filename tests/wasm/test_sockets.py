@@ -115,7 +115,7 @@ def test_invalid_connect_address_is_refused(family, address):
     assert not socket.caller.network.asked
 
 
-def test_options_reject_zero_and_accept_positive_values():
+def test_socket_options_can_be_set_to_a_positive_value_but_not_to_zero():
     for name in ("receive-buffer-size", "send-buffer-size", "hop-limit", "keep-alive-count"):
         assert Socket()(f"set-{name}", 0) == INVALID
         assert Socket()(f"set-{name}", 1) == (True, None)

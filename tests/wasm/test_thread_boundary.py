@@ -154,7 +154,7 @@ def test_growth_in_a_thread_is_charged_once_and_limited(start):
     assert 12 << 20 < fiber.threads.memory.size <= fiber.memory_bytes <= 16 << 20
 
 
-def test_exception_heap_of_a_thread_is_not_the_shared_memory(start):
+def test_each_thread_has_its_own_exception_heap_outside_the_shared_memory(start):
     throw = """(drop (block (result exnref)
         (try_table (catch_all_ref 0) (throw $tag (i32.const -1))) (unreachable)))"""
     fiber = start(f"{throw} {RUN_THREAD} {WAIT}", throw + FOREVER, "(tag $tag (param i32))")
@@ -207,7 +207,7 @@ def test_threads_cannot_use_up_the_memory_maps_reserved_for_processes(start, mon
 
 
 @pytest.mark.parametrize("addresses", [(-1, -1, 0), (PAGES * PAGE - 1, 4, 0), (-4, 4, -1)])
-def test_yield_request_writes_only_inside_the_memory(start, addresses):
+def test_asking_threads_to_yield_never_writes_outside_the_guest_memory(start, addresses):
     spawn = f"(call $spawn (i32.const 1) (i32.const 1) {' '.join(f'(i32.const {n})' for n in addresses)})"
     fiber = start(f"(i32.store (i32.const 4) (i32.const {PAGES * PAGE})) (drop {spawn}) {WAIT}", FOREVER)
     memory = fiber.threads.memory
@@ -254,7 +254,7 @@ def test_deadlock_ends_the_process(start):
     assert start(RUN_THREAD + FOREVER, FOREVER).reason == Trapped(threads.DEADLOCK_MESSAGE)
 
 
-def test_only_interpreters_may_import_threads():
+def test_only_an_interpreter_may_import_the_threads_interface():
     info = read_component(component(""))
     assert check_component(info, runs="go-on", threads=True) == []
     (problem,) = check_component(info, runs="go-on")

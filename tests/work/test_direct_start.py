@@ -41,7 +41,7 @@ async def queue_with(user, program, **spec):
     return await user.client.jobs("q")
 
 
-async def test_job_starts_without_a_request_and_has_the_limits_of_its_account(tmp_path, requests):
+async def test_job_starts_without_a_spawn_request_and_gets_the_limits_of_its_account(tmp_path, requests):
     async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ deadline = "50ms" }}') as cluster:
         jobs = await queue_with(await cluster.login("ada"), SLEEPER)
         await jobs.add(["a"])
@@ -61,7 +61,7 @@ async def test_job_belongs_to_its_account_and_ends_when_that_is_revoked(tmp_path
         assert await process.monitor() == Killed()
 
 
-async def test_leash_on_the_executor_counts_the_starts_of_jobs(tmp_path):
+async def test_starting_a_job_counts_toward_the_call_limit_of_the_executor(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         leash = f'{TENANT}\n[accounts."{cluster.keys["ada"].peer}".leash.exec]\nmax_calls = {{ spawn = 1 }}'
         cluster.clusters[0].use_policy(cluster.policy(ada=leash))
@@ -76,7 +76,7 @@ async def test_leash_on_the_executor_counts_the_starts_of_jobs(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["http", "tcp"])
-async def test_record_that_names_hosts_gets_no_network(tmp_path, name):
+async def test_job_fails_if_its_stored_arguments_ask_for_access_to_network_hosts(tmp_path, name):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         jobs = await queue_with(await cluster.login("ada"), EMPTY, **{name: ["example.test:80"]})
         await jobs.add(["a"])
@@ -84,7 +84,9 @@ async def test_record_that_names_hosts_gets_no_network(tmp_path, name):
         assert f"cannot take `{name}`" in str(done.reason)
 
 
-async def test_direct_start_enforces_limits_and_a_revocation_during_the_load(tmp_path, monkeypatch):
+async def test_starting_without_a_spawn_request_still_respects_account_limits_and_revocation(
+    tmp_path, monkeypatch
+):
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         guests, ada = cluster.nodes[0].guests, cluster.keys["ada"].peer
         executor = guests.tenant(ada, AccountLimits(processes=1, memory=1 << 20), own_only=True)

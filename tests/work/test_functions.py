@@ -178,7 +178,7 @@ async def report():
 """
 
 
-async def test_result_has_the_output_from_all_resumptions_and_snapshots_are_deleted(node):
+async def test_result_includes_the_files_and_display_output_from_before_each_suspension(node):
     functions = node.functions
     await functions.start(WHOLE, name="f")
     for _ in range(2):

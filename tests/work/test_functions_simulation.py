@@ -221,7 +221,7 @@ async def _until_done(function, *arguments, **named):
             await asyncio.sleep(0.1)
 
 
-def test_no_function_and_no_answer_is_lost(monkeypatch):
+def test_simulated_faults_lose_neither_functions_nor_answers(monkeypatch):
     calls, early_answers = virtual_time.run(history(1, monkeypatch))
     assert early_answers
     assert max(calls.values()) > 1  # some turns were repeated
@@ -229,5 +229,5 @@ def test_no_function_and_no_answer_is_lost(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 300))
-def test_no_function_and_no_answer_is_lost_with_many_seeds(seed, monkeypatch):
+def test_simulated_faults_lose_neither_functions_nor_answers_for_many_seeds(seed, monkeypatch):
     virtual_time.run(history(seed, monkeypatch))

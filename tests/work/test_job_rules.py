@@ -189,7 +189,7 @@ async def test_jobs_start_in_strict_fifo_order_with_concurrency_one(world):
 
 
 @simulated
-async def test_result_lists_files_and_attempts_and_a_retried_job_keeps_its_priority(world):
+async def test_result_of_a_failed_job_includes_its_files_and_every_attempt(world):
     jobs = world.queue()
     node = world.node()
     await jobs.use("1", max_attempts=2)
@@ -230,7 +230,7 @@ async def test_sleeping_jobs_do_not_block_another_account(world):
 
 
 @simulated
-async def test_repeated_use_and_schedule_calls_are_idempotent_and_affect_existing_jobs(world):
+async def test_repeating_the_same_queue_setup_does_not_duplicate_writes_or_scheduled_jobs(world):
     jobs = world.queue()
     world.node()
     for _ in range(10):
@@ -304,7 +304,7 @@ def test_source_with_a_likely_mistake_causes_a_warning(caplog):
 
 
 @simulated
-async def test_state_of_a_delayed_job_has_its_start_time(world):
+async def test_state_of_a_delayed_job_shows_when_it_is_due(world):
     jobs = world.queue()
     await jobs.add(["now", "next"])
     await jobs.add(["later"], delay="1w")
@@ -327,7 +327,7 @@ def record_commits(world, before=None):
 
 
 @simulated
-async def test_results_and_the_next_claim_are_sent_together_and_a_conflict_affects_one_job(world):
+async def test_conflict_on_one_result_does_not_affect_the_writes_that_are_sent_with_it(world):
     async def remove_first_job(keys):
         if "done/a" in keys:
             world.store.keyspace.commit(Transaction(deletes=("\0work/ada/q/job/a",)))
@@ -349,7 +349,7 @@ async def test_results_and_the_next_claim_are_sent_together_and_a_conflict_affec
 
 
 @pytest.mark.parametrize(("backlog", "delay"), [({}, 0), ({"next": 0}, MAX_DELAY_SECONDS)])
-def test_result_waits_briefly_for_others_and_only_if_more_jobs_are_ready(backlog, delay):
+def test_writing_a_result_is_briefly_delayed_only_if_more_jobs_are_ready(backlog, delay):
     async def scenario(world):
         jobs = world.queue()
         await jobs.use("1")

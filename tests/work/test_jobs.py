@@ -47,7 +47,7 @@ async def test_function_runs_once_for_each_distinct_key(jobs):
     assert await jobs.add({"7": 1}) == 1
 
 
-async def test_results_resume_after_a_saved_version(jobs):
+async def test_results_can_be_read_starting_after_a_given_version(jobs):
     await jobs.use("item")
     await jobs.add({"a": 1, "b": 2, "c": 3})
     first = [done async for done in jobs.results()]
@@ -73,7 +73,7 @@ async def test_failed_job_is_retried_and_its_last_result_is_stored(jobs, monkeyp
     ]
 
 
-async def test_program_file_gets_the_item_as_arguments(jobs, tmp_path):
+async def test_job_item_is_passed_to_a_program_file_as_command_line_arguments(jobs, tmp_path):
     program = tmp_path / "say.py"
     program.write_text("import sys\nprint(sys.argv[1:])\n")
     await jobs.use(str(program))
@@ -98,7 +98,7 @@ async def test_large_items_and_values_are_stored_as_blobs(jobs):
     assert (await all_of(jobs.results()))["large"].value == 400_000
 
 
-async def test_schedule_adds_jobs_whose_results_expire(jobs):
+async def test_results_of_scheduled_jobs_expire_after_the_retention_time(jobs):
     await jobs.schedule("beat", "x", every=1)
     await jobs.schedule("never", cron="0 0 29 2 *", zone="Asia/Tokyo")
     assert {key: each.item for key, each in (await jobs.schedules()).items()} == {"beat": "x", "never": None}
@@ -111,7 +111,7 @@ async def test_schedule_adds_jobs_whose_results_expire(jobs):
         await asyncio.sleep(0.05)
 
 
-async def test_highest_priority_starts_first_and_invalid_settings_are_rejected(jobs):
+async def test_job_with_the_highest_priority_starts_first(jobs):
     await jobs.add({"low": 1, "late": 2}, priority=-1)
     await jobs.add({"high": 3}, priority=1)
     await jobs.use("item", concurrency=1, rate="100/s")

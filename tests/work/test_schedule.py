@@ -54,7 +54,7 @@ def test_accounts_and_queues_are_served_round_robin():
     assert keys(jobs.next(0, 5, first)) == ["0", "a", "1", "b", "2"]
 
 
-def test_choice_is_random_only_if_other_nodes_may_claim():
+def test_jobs_are_chosen_at_random_only_if_other_nodes_compete_for_them():
     jobs = [job(str(number)) for number in range(10)]
     alone, with_rival, exclusive = schedule(*jobs), schedule(*jobs), schedule(*jobs, at_once=1)
     with_rival.on_lease_granted(8)
@@ -63,7 +63,7 @@ def test_choice_is_random_only_if_other_nodes_may_claim():
     assert chosen == [["0", "1"], ["9", "8"], ["0"]]
 
 
-def test_order_survives_a_restart():
+def test_jobs_keep_their_submission_order_after_a_node_restart():
     """A starting node loads the jobs in key order, and one of them has been rewritten since it was added."""
     jobs = Schedule()
     jobs.set_queue_limits(job("").queue, QueueLimits())

@@ -52,7 +52,7 @@ async def test_service_can_be_run_updated_scaled_and_removed(node):
         await service.state()
 
 
-async def test_state_reports_a_crash_loop_and_unmet_conditions(node):
+async def test_service_reports_why_its_replicas_are_not_ready(node):
     service = await node.service("leavers")
     await service.run(EXIT_7)
     with pytest.raises(RemoteError, match=r"replica 0 has exited . times in a row: exited with code 7"):

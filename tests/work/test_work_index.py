@@ -132,7 +132,7 @@ def test_replica_on_a_lost_node_is_not_ready(records):
     assert "gpu=yes" in records.problems()["unavailable"].detail
 
 
-def test_approval_for_an_unknown_account_shows_the_warning_of_the_node(records):
+def test_approval_request_for_an_unknown_account_is_reported_with_a_warning(records):
     asks = {"1": ["adda", "Refund?", NOW], "2": ["bob", "Colour?", NOW]}
     warning = "node anna knows no account 'adda' that may answer this function"
     records.put("functions/function/f", Function(turn=1, due=math.inf, asks=asks, warnings=[warning]))

@@ -354,7 +354,7 @@ class Work(RuleBasedStateMachine):
 @pytest.mark.parametrize(
     "examples", [2, pytest.param(10, marks=pytest.mark.slow), pytest.param(300, marks=pytest.mark.nightly)]
 )
-def test_random_unusual_calls_match_a_model_and_do_not_block_other_work(examples):
+def test_random_api_calls_behave_like_the_reference_model_and_block_no_other_work(examples):
     fixed = examples <= 10  # only the nightly run explores new examples
     options = settings(max_examples=examples, stateful_step_count=30, deadline=None, derandomize=fixed)
     run_state_machine_as_test(Work, settings=options)

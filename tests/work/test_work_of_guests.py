@@ -103,7 +103,7 @@ async def test_guest_cannot_supply_code(node):
     assert "ValueError: there is no service 'web'" in missing.stderr
 
 
-async def test_job_waits_until_its_capability_is_provided(node):
+async def test_job_waits_until_its_capability_has_a_provider(node):
     async def order(item):
         return await price(item)  # noqa: F821 - a granted capability
 

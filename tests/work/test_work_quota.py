@@ -30,7 +30,7 @@ def test_write_over_the_quota_is_rejected_unless_it_frees_space():
     quota.admit("ada", {str(JOB_B): b"x" * 84})
 
 
-def test_results_that_fill_the_quota_stop_further_jobs():
+def test_account_is_over_quota_only_when_its_results_exceed_the_limit():
     quota = WorkQuota({"ada": 100}.get)
     quota.record_change(JOB_A, b"x" * 200)
     assert quota.exceeded("ada") is None

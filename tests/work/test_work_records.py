@@ -43,7 +43,7 @@ def test_plain_records_use_only_fields_of_the_first_version():
     )
 
 
-def test_record_is_marked_if_it_uses_arguments_unknown_to_older_nodes():
+def test_record_needs_a_newer_node_if_it_uses_arguments_that_older_nodes_do_not_know():
     assert not needs_newer_node({"network": True, "dirs": {}, "capabilities": {}})
     assert needs_newer_node({"secrets": {}})
     assert needs_newer_node({"capabilities": {}}, "capabilities")
@@ -84,7 +84,7 @@ def test_older_node_can_list_a_function_in_the_newer_format_but_never_starts_it(
     assert Function.read(function.content()) == function
 
 
-def test_only_approval_requests_with_new_text_or_addressee_count_as_changed():
+def test_approval_request_counts_as_changed_only_if_its_text_or_addressee_differs():
     asks = {"1": ("ada", "pay 1?"), "2": ("ada", "pay 2?"), "3": ("", "at 9:00"), "4": ("", "ok?")}
     function = Function(runtime=RUNTIME_VERSION).with_report(Report(asks), 0.0)
     for record in (function, function.with_report(Report(), 0.0), function.suspended(Report(), 0.0, 0)):

@@ -7,7 +7,7 @@
 Invariants:
 
 1. By default a run is started at most once, because it may have side effects. Retries require `max_attempts`
-   (test_possibly_started_run_is_retried_only_with_max_attempts).
+   (test_run_that_may_have_started_is_retried_only_if_max_attempts_allows_it).
 2. A run belongs to the task that submitted it: cancelling that task ends the run on any node
    (test_cancelled_runs_leave_no_processes_or_state).
 3. All scheduling decisions are made in `core/dispatch.py`.

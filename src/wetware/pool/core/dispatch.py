@@ -10,11 +10,12 @@ Invariants:
 1. Runs start in submission order, as soon as a node has capacity. A retried run keeps its place ahead of
    later submissions (test_runs_are_dispatched_in_fifo_order).
 2. A node has capacity for `RUNS_PER_CPU` runs per CPU. A node that refused a run gets no other until one of
-   its runs ends or `FULL_NODE_SECONDS` seconds pass (test_full_node_is_retried_when_it_has_capacity).
+   its runs ends or `FULL_NODE_SECONDS` seconds pass
+   (test_node_that_was_full_gets_runs_again_when_it_has_capacity).
 3. A run is started at most `tries` times. An attempt that certainly never started on a lost node does not
    count (test_run_that_never_started_does_not_count_as_an_attempt).
 4. A lost node gets no runs until it restarts or `LOST_NODE_SECONDS` seconds pass, because the cluster needs
-   time to detect a frozen node (test_lost_node_is_avoided_until_it_restarts).
+   time to detect a frozen node (test_lost_node_gets_no_runs_until_it_restarts_or_a_delay_has_passed).
 5. A run fails after `MAX_REJECTIONS` rejections, counted at most once per second, by nodes that are
    unreachable or are full without any of this pool's runs. It also fails if no node has ever matched, or none
    has for `NO_NODE_SECONDS` seconds (test_run_fails_when_no_node_can_take_it).

@@ -3,7 +3,7 @@
 Invariants:
 
 1. Programs cannot set connection-level headers, so `Host` always matches the URL
-   (test_connection_headers_are_replaced).
+   (test_host_and_hop_by_hop_headers_from_the_caller_are_not_sent).
 2. A redirect creates a new request, which is checked again. Credentials and cookies are removed if it goes to
    another origin (test_redirect_status_determines_method_and_body,
    test_cross_origin_redirect_drops_credentials).

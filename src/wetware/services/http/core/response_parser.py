@@ -5,7 +5,7 @@ Invariants:
 1. At most `HEAD_BYTES` are consumed without completing the headers or yielding body data
    (test_header_size_is_limited).
 2. A connection is reusable if the response is self-delimiting, is complete, and is not followed by extra data
-   (test_keep_alive_is_detected).
+   (test_parser_reports_whether_the_connection_can_be_reused).
 3. A response that is ended by closing the connection is complete only if it declares no length
    (test_eof_completes_a_response_only_if_it_has_no_declared_length).
 

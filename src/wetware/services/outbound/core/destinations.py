@@ -8,10 +8,11 @@ address. PORT is a number or `*`. ADDRESS overrides DNS resolution.
 Invariants:
 
 1. A host and port that match no entry are refused. If several entries match, the most specific one applies
-   (test_most_specific_entry_wins).
+   (test_most_specific_host_pattern_determines_the_address).
 2. A non-public address is reachable only if an entry gives it explicitly, as HOST or as ADDRESS. `localhost`
    always means loopback (test_special_address_is_allowed_when_granted_explicitly).
-3. An entry with an address causes no DNS lookup (test_pinned_address_skips_the_resolver).
+3. An entry with an address causes no DNS lookup
+   (test_host_that_is_granted_with_a_fixed_address_is_not_looked_up_in_dns).
 
 The named tests are in `tests/services/test_outbound_guard.py`.
 """
