@@ -112,7 +112,7 @@ def test_weak_references_are_cleared_with_their_objects(package):
 
 @pytest.mark.nightly
 @pytest.mark.parametrize("suite", SUITES)
-def test_package_tests_pass_against_compiled_modules(package, suite):
+def test_existing_test_suites_also_pass_with_the_compiled_modules(package, suite):
     paths = os.pathsep.join([str(package), str(ROOT / "tests" / "support")])
     options = ["-o", f"pythonpath={package} tests/support", "-m", "not slow and not interpreted", "-q"]
     done = subprocess.run(

@@ -68,7 +68,7 @@ def test_demo_setup_installs_only_the_project_and_the_compilers(make):
     )
 
 
-def test_real_pyproject_lists_the_compilers(make):
+def test_demo_requirements_read_from_pyproject_include_the_compilers(make):
     first, rest = make.requirements((ROOT / "pyproject.toml").read_text(), "demo")
     assert any("componentize-py" in need for need in first)
     assert any("ziglang" in need for need in rest)
@@ -90,7 +90,7 @@ def test_changed_dependencies_are_installed_into_the_existing_environment(make):
     assert make.can_grow(made, wanted)
 
 
-def test_higher_setup_level_extends_the_same_environment(make):
+def test_development_setup_extends_the_environment_of_a_smaller_setup(make):
     for level in ("bare", "demo"):
         made = make.stamp_of(PYPROJECT, level, ["pip"])
         wanted = make.stamp_of(PYPROJECT, "dev", [])
@@ -99,13 +99,13 @@ def test_higher_setup_level_extends_the_same_environment(make):
 
 
 @pytest.mark.parametrize("change", [{"python": "3.99"}, {"root": "/elsewhere"}, {"pip": None}])
-def test_different_python_or_path_needs_a_new_environment(make, change):
+def test_setup_is_repeated_if_the_python_or_the_path_has_changed(make, change):
     made = {**make.stamp_of(PYPROJECT, "dev", ["pip"]), **change}
     assert not make.is_done(made, make.stamp_of(PYPROJECT, "demo", []))
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "null"])
-def test_unreadable_stamp_counts_as_not_set_up(make, text, tmp_path, monkeypatch):
+def test_setup_is_repeated_if_its_stamp_file_is_unreadable(make, text, tmp_path, monkeypatch):
     monkeypatch.setattr(make, "STAMP", tmp_path / "stamp")
     monkeypatch.setattr(make, "PYTHON", Path(sys.executable))
     (tmp_path / "stamp").write_text(text)
@@ -152,7 +152,7 @@ def test_missing_pip_error_says_what_to_install(make, monkeypatch):
     assert not make.VENV.exists()
 
 
-def test_failing_step_reports_its_name_and_remedy(make):
+def test_error_for_a_failed_step_names_the_step_and_a_remedy(make):
     with pytest.raises(make.StepError, match=r"greeting failed with exit code 3(.|\n)*try again"):
         make.run("greeting", [sys.executable, "-c", "raise SystemExit(3)"], "try again")
     with pytest.raises(make.StepError, match=r"greeting did not start(.|\n)*install it"):
@@ -228,7 +228,7 @@ def test_unknown_suite_or_benchmark_is_refused(make):
         make.bench(["nonsense"], [])
 
 
-def test_make_parses_on_python_37(make):
+def test_make_script_is_valid_syntax_in_python_3_7(make):
     """An old Python must get far enough to report that it is too old."""
     import ast
 

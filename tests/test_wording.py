@@ -23,7 +23,7 @@ CHECK = runpy.run_path(str(Path(__file__).parent.parent / "check_wording.py"))
         "timeout=PATIENCE",
     ],
 )
-def test_non_standard_forms_are_rejected(text):
+def test_wording_check_rejects_non_standard_wording(text):
     assert len(CHECK["find_problems"](text)) == 1
 
 
@@ -39,7 +39,7 @@ def test_non_standard_forms_are_rejected(text):
         "MAX_CALLS, LOOKUP_SECONDS, LEFTMOST",
     ],
 )
-def test_standard_forms_are_accepted(text):
+def test_wording_check_accepts_standard_wording(text):
     assert CHECK["find_problems"](text) == []
 
 

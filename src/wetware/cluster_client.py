@@ -11,8 +11,9 @@ Invariants:
 1. When the connection is lost, the client immediately searches for another node, for at most `timeout`. If it
    finds none, the next request starts a new search.
 2. Only requests made through `repeat` are retried, because the caller declares them idempotent. Any other
-   call in flight raises `OutcomeUnknownError` (test_in_flight_call_raises_outcome_unknown). The client stops
-   sending requests to a node that is shutting down, but receives its pending responses.
+   call in flight raises `OutcomeUnknownError`
+   (test_pending_call_raises_outcome_unknown_error_when_its_node_is_lost). The client stops sending requests
+   to a node that is shutting down, but receives its pending responses.
 3. Failover candidates are the members that the node has reported: at login, at each `nodes()`, and every
    `REFRESH_INTERVAL_SECONDS`.
 4. `at` connects directly to the other node. If that fails within `DIRECT_CONNECT_TIMEOUT`, it is dialled

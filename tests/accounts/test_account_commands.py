@@ -50,7 +50,7 @@ async def test_purge_needs_confirmation_and_reaches_every_node(tmp_path, ww):
         assert not any(store.cids() for store in stores)
 
 
-async def test_the_old_key_is_not_dropped_while_a_secret_needs_it(tmp_path, ww):
+async def test_old_cluster_key_cannot_be_dropped_while_a_secret_still_needs_it(tmp_path, ww):
     for words in (["create"], ["rotate"]):
         await ww("cluster", "key", *words)
     ring = load_ring(cluster_key_path())

@@ -72,9 +72,7 @@ async def test_tenant_reads_own_blobs_on_any_node_and_shared_blobs_if_granted(tm
         assert await bob.blobs.read(own, "f") == b"own"
 
 
-async def test_job_inputs_and_blobs_referenced_by_keys_count_toward_the_quota_until_removed(
-    tmp_path, monkeypatch
-):
+async def test_job_inputs_count_toward_the_blob_quota_until_the_jobs_are_removed(tmp_path, monkeypatch):
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     async with tenant_cluster(tmp_path, ada=f'{TENANT}\nlimits = {{ blobs = "500KiB" }}') as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()
@@ -97,7 +95,7 @@ async def test_unfinished_uploads_count_against_the_limit(tmp_path):
             await (await cluster.login("ada")).blobs.put(bytes(2000), pin=False)
 
 
-def test_shared_content_counts_once_and_an_account_over_its_limit_keeps_its_blobs(tmp_path):
+def test_content_shared_by_two_blobs_counts_only_once_toward_the_quota(tmp_path):
     store = BlobStore(tmp_path / "store")
     cids = [
         put(store, write_files(tmp_path / name, {"base": bytes(1000), name: name.encode()})) for name in "abc"
@@ -110,7 +108,9 @@ def test_shared_content_counts_once_and_an_account_over_its_limit_keeps_its_blob
         store.hold(cids[2], Hold("ada", "pin"), 1002)
 
 
-async def test_pin_from_an_earlier_version_is_assigned_an_owner(tmp_path, monkeypatch):
+async def test_blob_pinned_by_an_earlier_version_is_assigned_to_the_account_that_uses_it(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr(named_blobs, "SCAN_INTERVAL_SECONDS", 0.05)
     async with tenant_cluster(tmp_path, ada=TENANT) as cluster:
         ada, store = await cluster.login("ada"), await cluster.blob_store()
@@ -132,7 +132,7 @@ async def test_forged_record_cannot_reference_another_accounts_blob(tmp_path):
         assert await bob.blobs.list() == []
 
 
-async def test_a_forged_state_record_neither_resumes_nor_releases_another_accounts_state(tmp_path):
+async def test_account_can_neither_find_nor_release_the_saved_session_of_another_account(tmp_path):
     async with tenant_cluster(tmp_path, ada=TENANT, bob=TENANT) as cluster:
         node, store = cluster.nodes[0], await cluster.blob_store()
         ada, bob = (str(key.peer) for key in cluster.keys.values())

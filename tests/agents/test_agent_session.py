@@ -7,7 +7,7 @@ from wetware.agents.session import Session, format_result
 pytestmark = PYTHON_GUESTS
 
 
-def test_exit_restarts_the_interpreter_with_its_tools():
+def test_session_restarts_after_system_exit_and_keeps_its_tools():
     async def double(number):
         return 2 * number
 
@@ -17,7 +17,7 @@ def test_exit_restarts_the_interpreter_with_its_tools():
         assert format_result(session.run("double(2), 'x' in globals()")) == "[4, False]"
 
 
-def test_limit_is_reported_after_other_errors_and_long_output_is_truncated():
+def test_formatted_result_mentions_an_exceeded_deadline_and_truncates_long_output():
     source = "import sys\nprint('x' * 200_000)\nprint('old', file=sys.stderr)\nwhile True: pass"
     with Session() as session:
         assert "deadline" in format_result(session.run(source, timeout=0.3))

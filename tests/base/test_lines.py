@@ -19,7 +19,7 @@ async def collected(pieces):
 
 
 @given(st.lists(st.text("a\r\n\x0b", min_size=1).map(str.encode)))
-def test_lines_match_those_of_a_binary_file(pieces):
+def test_chunks_are_split_into_the_same_lines_as_a_binary_file(pieces):
     import asyncio
 
     assert asyncio.run(collected(pieces)) == list(io.BytesIO(b"".join(pieces)))

@@ -36,7 +36,7 @@ def test_permissive_file_modes_are_accepted_only_inside_the_private_volume(tmp_p
             read_private(outside / "key")
 
 
-def test_directories_above_the_volume_are_still_checked(tmp_path, monkeypatch):
+def test_private_volume_is_refused_if_others_can_write_to_its_parent_directory(tmp_path, monkeypatch):
     volume = mounted(tmp_path / "shared/data")
     volume.parent.chmod(0o777)
     monkeypatch.setenv("WW_PRIVATE_VOLUME", str(volume))
@@ -45,7 +45,7 @@ def test_directories_above_the_volume_are_still_checked(tmp_path, monkeypatch):
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can change owners")
-def test_owners_are_still_checked(tmp_path, monkeypatch):
+def test_directory_in_the_private_volume_is_refused_if_another_user_owns_it(tmp_path, monkeypatch):
     volume = mounted(tmp_path / "data")
     monkeypatch.setenv("WW_PRIVATE_VOLUME", str(volume))
     os.chown(volume / "node", 4242, -1)

@@ -29,12 +29,12 @@ def test_old_and_new_keyword_names_set_the_same_parameter():
     assert [plain("a"), plain("a", tries=2), plain("a", max_attempts=3)] == [("a", 1), ("a", 2), ("a", 3)]
 
 
-async def test_coroutine_function_stays_a_coroutine_function():
+async def test_coroutine_function_with_a_renamed_keyword_is_still_a_coroutine_function():
     assert inspect.iscoroutinefunction(coroutine)
     assert await coroutine(tries=2) == 2
 
 
-def test_giving_both_names_is_an_error():
+def test_passing_both_the_old_and_the_new_keyword_is_an_error():
     with pytest.raises(LocalError, match="both 'max_attempts' and its former name 'tries' are given"):
         plain("a", tries=2, max_attempts=2)
 
@@ -44,12 +44,12 @@ def test_call_number_is_an_alias_of_idempotency_key():
 
 
 @pytest.mark.parametrize("name", ["most", "max_calls"])
-def test_policy_accepts_both_names_of_a_leash_rule(name):
+def test_policy_accepts_either_the_old_or_the_new_name_of_a_leash_rule(name):
     policy = Policy.parse(f"[login.leash.http]\n{name} = 5")
     assert list(policy.default.leashes["http"].values()) == [5]
 
 
-def test_policy_rejects_both_names_of_a_leash_rule_together():
+def test_policy_is_rejected_if_it_sets_a_leash_rule_under_both_its_old_and_its_new_name():
     with pytest.raises(LocalError, match="use only 'max_calls'"):
         Policy.parse("[login.leash.http]\nmost = 5\nmax_calls = 6")
 

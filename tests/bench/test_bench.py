@@ -32,7 +32,7 @@ from wetware.node import Node
 # --- measuring
 
 
-async def test_variants_alternate_and_every_second_round_is_reversed():
+async def test_benchmark_variants_run_in_reverse_order_in_every_second_round():
     order = []
 
     def way(name):
@@ -87,7 +87,7 @@ async def test_guests_produce_the_same_output_as_the_python_program(guest):
             assert (await process.stdout.read(), await process.wait()) == (expected, 0), kernel
 
 
-def test_each_language_reports_its_missing_toolchain(monkeypatch, tmp_path):
+def test_benchmark_reports_a_missing_toolchain_for_each_compiled_language(monkeypatch, tmp_path):
     for name in ("find_go", "find_zig"):
         monkeypatch.setattr(f"wetware.bench.languages.{name}", lambda: None)
     monkeypatch.setattr("wetware.bench.languages.shutil.which", lambda *_: None)
@@ -230,7 +230,7 @@ def test_regression_guard_fails_if_a_counter_grows_by_more_than_ten_percent():
 
 
 @pytest.mark.slow
-def test_command_writes_html_and_json_reports(tmp_path):
+def test_ww_bench_writes_an_html_report_and_a_json_report(tmp_path):
     done = subprocess.run(
         [
             sys.executable,

@@ -317,7 +317,7 @@ def test_a_million_fuzzed_inputs_are_handled():
     run(1_000_000, seed=None)
 
 
-def test_describe_accepts_any_mutated_message():
+def test_describing_a_mutated_message_never_raises_an_error():
     chance = random.Random(3)
     for _ in range(3000):
         data = mutated(chance)

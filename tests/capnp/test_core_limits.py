@@ -89,7 +89,7 @@ def test_number_of_exported_capabilities_is_limited():
     assert len(link.connection("b").exports.entries) == 10
 
 
-def test_imports_are_bounded_for_calls_and_results():
+def test_import_limit_applies_to_capabilities_in_both_calls_and_results():
     link, a, b, root = limited(imports=3)
     kept = [root.send(INTERFACE, 0, content(a.object("x"), a.object("y"))) for _ in range(3)]
     link.settle()

@@ -95,7 +95,7 @@ def test_calls_queued_on_a_promise_are_delivered_before_later_calls():
     assert [call.method_id for call in vat.inbox] == list(range(5))
 
 
-def test_finishing_an_answered_call_again_changes_nothing():
+def test_finishing_a_call_a_second_time_changes_nothing():
     vat = SimVat("a")
     thing = vat.object("x")
     answer = thing.send(INTERFACE, 0, content())

@@ -25,7 +25,7 @@ def test_ids_are_reused_only_after_they_are_released():
     assert [ids.allocate() for _ in range(2)] == [1, 3]
 
 
-def test_import_received_again_before_its_release_stays_valid():
+def test_imported_capability_stays_valid_if_it_arrives_again_just_before_it_is_released():
     link, _a, b, _ = make_pair()
     thing = b.object("thing")
     root = link.connection("a").bootstrap()
@@ -178,7 +178,7 @@ def test_unknown_messages_are_echoed_as_unimplemented():
     assert echo.endswith(ping[16:])
 
 
-def test_call_with_results_for_a_third_party_is_echoed_as_unimplemented():
+def test_call_that_directs_its_results_to_a_third_party_is_echoed_as_unimplemented():
     encoder, peer, vat = speaker()
     encoder.bootstrap(0)
     encoder.call(1, (0, ()), INTERFACE, 0, content(vat.object("x")), [(1, 0, None)], 0, 2)
@@ -206,7 +206,7 @@ def test_call_echoed_as_unimplemented_fails_and_releases_its_capabilities():
     assert not link.connection("a").questions.entries
 
 
-def test_resolve_echoed_as_unimplemented_releases_its_capability():
+def test_capability_is_released_when_its_resolve_message_is_echoed_as_unimplemented():
     link, a, _b, _ = make_pair()
     promise = a.promise()
     root = link.connection("a").bootstrap()

@@ -16,7 +16,7 @@ PEOPLE = [e.Person.new(id=number, name="x" * size) for number, size in enumerate
 
 
 @pytest.mark.parametrize("packed", [False, True])
-def test_zero_one_and_many_messages_round_trip(tmp_path, packed):
+def test_file_with_any_number_of_messages_is_read_back_unchanged(tmp_path, packed):
     path = tmp_path / "people.bin"
     write_file(path, PEOPLE[0], packed=packed)
     assert list(read_file(path, e.Person, packed=packed)) == PEOPLE[:1]
@@ -40,7 +40,7 @@ def test_truncated_file_yields_complete_messages_then_raises(tmp_path, packed):
             next(people)
 
 
-def test_file_objects_are_accepted(tmp_path):
+def test_messages_can_be_written_to_and_read_from_an_open_file_object(tmp_path):
     path = tmp_path / "people.gz"
     with gzip.open(path, "wb") as file:
         write_file(file, *PEOPLE)
@@ -48,7 +48,7 @@ def test_file_objects_are_accepted(tmp_path):
         assert list(read_file(file, e.Person)) == PEOPLE
 
 
-def test_open_encode_and_limit_errors_are_raised(tmp_path):
+def test_missing_file_or_invalid_message_or_exceeded_limit_raises_an_error(tmp_path):
     with pytest.raises(FileNotFoundError):
         read_file(tmp_path / "missing", e.Person)
     path = tmp_path / "kept"

@@ -28,6 +28,6 @@ def test_value_of_a_wrong_shape_is_an_encode_error(parcel, field, value):
         from_dict(parcel, {field: value})
 
 
-def test_mapping_fills_a_group_and_none_keeps_its_defaults(parcel):
+def test_from_dict_fills_a_group_from_a_mapping_and_uses_defaults_if_the_value_is_none(parcel):
     assert from_dict(parcel, {"size": {"width": 2}, "waiting": None}).size.width == 2
     assert from_dict(parcel, {"size": None}).size.width == 0

@@ -77,7 +77,7 @@ def test_constant_does_not_shadow_a_struct_of_the_same_name(schemas):
     assert m.Box_SIZE_ == 3
 
 
-def test_nested_types_of_bound_generics_resolve(schemas):
+def test_types_nested_in_a_bound_generic_struct_can_be_used_as_field_types(schemas):
     m = schemas.module(
         "struct Map(K) { all @0 :List(Entry); struct Entry { k @0 :K; }"
         " enum Kind { a @0; b @1; } kind @1 :Kind; }"
@@ -133,7 +133,7 @@ def test_nested_types_do_not_shadow_class_attributes(schemas):
     assert len(m.I.METHODS) == 2
 
 
-async def test_methods_keep_their_names_when_parameters_collide(schemas):
+async def test_methods_and_fields_with_reserved_names_can_be_used(schemas):
     m = schemas.module(
         "interface File { read @0 (n :Int64, message :Text) -> (n :Int64, message :Text); new @1 () -> ();"
         " which @2 () -> (); from @3 () -> (); message @4 () -> (); }"
@@ -173,7 +173,7 @@ async def test_methods_keep_their_names_when_parameters_collide(schemas):
     assert m.Mail.new().released_ == 7
 
 
-def test_renamed_field_keeps_its_accessors_under_the_underscore_alias(schemas):
+def test_field_with_a_reserved_name_has_accessors_with_a_trailing_underscore(schemas):
     m = schemas.module(
         "struct Mail { message @0 :List(Text); } struct Envelope { message @0 :Mail; union { read @1 :Mail;"
         " new @2 :List(Text); context :group { a @3 :Text; } } }"
@@ -221,7 +221,7 @@ def test_module_loads_from_its_file_path(schemas, monkeypatch):
     use(module)
 
 
-def test_modules_import_from_packages_created_before_or_after_generation(schemas):
+def test_generated_modules_can_be_imported_if_some_init_files_are_added_after_generation(schemas):
     for folder in ("lib", "a"):
         (schemas.root / "in" / "deep" / folder).mkdir(parents=True)
         (schemas.root / "in" / "deep" / folder / "__init__.py").touch()
@@ -233,7 +233,7 @@ def test_modules_import_from_packages_created_before_or_after_generation(schemas
     use(importlib.import_module("in.deep.app_capnp"))
 
 
-def test_modules_import_from_inside_their_package(schemas, monkeypatch):
+def test_generated_module_can_be_imported_when_only_its_own_folder_is_on_the_path(schemas, monkeypatch):
     (schemas.root / "lib").mkdir()
     (schemas.root / "lib" / "__init__.py").touch()
     schemas.generate(MANY)

@@ -41,7 +41,7 @@ async def test_loaded_classes_support_messages_pickling_and_rpc(book):
     assert (await pair(Shelf())[0].bootstrap(m.Shelf).put(book=made)).place == 1
 
 
-def test_unchanged_file_reuses_its_classes(book):
+def test_loading_a_schema_again_returns_the_same_module_unless_a_file_has_changed(book):
     first = load(str(book))
     assert load(book) is first
     book.write_text(BOOK.replace("title @0", "name @0"))

@@ -86,7 +86,7 @@ async def test_dropping_the_last_reference_notifies_the_server():
     await asyncio.wait_for(event.wait(), 60)
 
 
-async def test_release_and_with_block_release_immediately():
+async def test_capability_is_released_by_calling_release_or_by_leaving_a_with_block():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     child = (await echo.child(name="x")).child
@@ -191,7 +191,7 @@ async def test_each_kind_of_exception_arrives_as_its_type(kind, error):
         await as_echo(mine.bootstrap(Echo).held().cap).ping(n=1)
 
 
-async def test_foreign_exception_reveals_only_its_type(caplog):
+async def test_caller_sees_only_the_type_of_an_unexpected_exception_in_a_handler(caplog):
     mine, _ = pair(Lab())
     with caplog.at_level(logging.ERROR, logger="wetware.capnp"), pytest.raises(FailedError) as caught:
         await mine.bootstrap(Echo).fail(why="/etc/secret is 42", kind=9)
@@ -282,7 +282,9 @@ async def test_call_cancelled_before_it_is_flushed_still_stops_its_handler():
     await until(lambda: lab.stops == 1000)
 
 
-async def test_call_cancelled_early_by_an_old_peer_is_delivered_and_then_cancelled(monkeypatch):
+async def test_call_that_an_old_peer_cancels_before_delivery_is_still_delivered_and_then_cancelled(
+    monkeypatch,
+):
     """`Finish.requireEarlyCancellationWorkaround` defaults to true, and some peers never clear it."""
     monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
     lab = Lab()
@@ -301,7 +303,7 @@ async def test_call_cancelled_early_by_an_old_peer_is_delivered_and_then_cancell
     await echo.ping(n=1)
 
 
-async def test_deferred_call_can_be_cancelled_as_soon_as_it_is_delivered(monkeypatch):
+async def test_cancellation_by_an_old_peer_reaches_a_call_whose_handler_postponed_the_answer(monkeypatch):
     monkeypatch.setattr(encode, "_NO_WORKAROUND", 0)
     kept = []
 
@@ -411,7 +413,7 @@ async def test_tail_call_returns_the_results_of_another_call():
     assert (await echo.child(name="x").child.ping(n=1)).n == 2
 
 
-async def test_tail_call_back_to_the_caller_returns_its_result_or_error():
+async def test_tail_call_to_an_object_of_the_caller_returns_the_result_or_error_of_that_object():
     class Returns(Lab):
         async def call_back(self, *, back, n, context):
             params = Echo.PingParams.new(n=n)
@@ -466,7 +468,7 @@ async def test_vat_closes_its_connections_when_used_as_a_context_manager():
     assert mine.is_closed
 
 
-async def test_results_used_only_for_pipelining_are_not_imported():
+async def test_capabilities_in_results_are_not_imported_if_they_are_used_only_for_pipelining():
     mine, theirs = pair(Lab())
     echo = mine.bootstrap(Echo)
     await echo.ping(n=0)

@@ -97,7 +97,7 @@ def say(cap, text):
     return cap.send(INTERFACE, 0, content(text=text))
 
 
-def test_passed_capability_is_called_directly_and_outlives_the_giver():
+def test_recipient_calls_a_handed_off_capability_directly_even_after_the_giver_disconnects():
     world = World()
     cap = world.give("b", "c", world.root("b", "a"))
     assert [line for line in world.log if any(w in line for w in ("provide", "accept", "third"))] == [
@@ -125,7 +125,7 @@ def test_capability_passed_along_a_chain_connects_directly_to_its_host():
     assert export.cap.depth == 1
 
 
-def test_calls_on_a_promise_arrive_before_direct_calls():
+def test_calls_made_before_a_promise_resolves_arrive_before_later_direct_calls():
     world = World()
     target, promise = world.root("b", "a"), world["b"].promise()
     cap = world.give("b", "c", promise)
@@ -150,7 +150,7 @@ def test_calls_from_the_giver_arrive_before_calls_from_the_recipient():
     assert world.heard() == ["first", "second"]
 
 
-def test_call_routed_back_to_the_host_stays_ahead_of_later_calls_from_the_giver():
+def test_calls_keep_their_order_when_one_promise_resolves_to_another_during_a_handoff():
     """The Tribble race: c's promise resolves to b's promise, while that one resolves to an object of a."""
     world = World()
     target, of_b, of_c = world.root("b", "a"), world["b"].promise(), world["c"].promise()
@@ -227,7 +227,7 @@ def test_capability_wrapped_in_a_membrane_is_proxied_instead_of_handed_off():
     assert boundary.calls == 1
 
 
-def test_only_the_named_recipient_can_accept_and_only_once():
+def test_handoff_can_be_accepted_only_once_and_only_by_the_named_recipient():
     world, token = World("abcd"), bytes(handoff.TOKEN_BYTES)
     target = world.root("b", "a")
     world.connection("b", "a").wire.provide(9, target.address(), token + b"c")
@@ -305,7 +305,7 @@ def test_handoffs_beyond_a_limit_fall_back_to_proxying(monkeypatch, module, limi
     assert [world.path(cap) for cap in world.received] == [["ca"], ["ca"], ["cb", "ba"]]
 
 
-def test_giver_with_too_many_live_capabilities_is_refused(monkeypatch):
+def test_host_refuses_a_handoff_while_the_giver_has_too_many_live_capabilities(monkeypatch):
     monkeypatch.setattr(delegations, "MAX_CAPABILITIES_PER_GIVER", 1)
     vat = HandoffVat("a")
     held = vat.delegate(vat.object("one"), b"b")

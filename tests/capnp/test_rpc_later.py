@@ -54,7 +54,7 @@ async def test_postponed_call_fails_with_the_given_error():
         await call
 
 
-async def test_cancelled_postponed_call_is_done_and_ignores_its_answer():
+async def test_answer_to_a_postponed_call_is_ignored_after_the_call_is_cancelled():
     server = Postponing()
     mine, _ = pair(server)
     call = mine.bootstrap(Echo).ping(n=1)

@@ -50,14 +50,14 @@ async def test_membrane_check_can_reject_a_call_by_its_arguments():
         await echo.ping(n=11)
 
 
-async def test_check_that_raises_denies_the_call():
+async def test_membrane_denies_a_call_if_its_check_raises_an_exception():
     membrane = Membrane(lambda crossing: 1 / 0)
     echo = membrane.wrap(await echo_of(Lab()))
     with pytest.raises(FailedError, match="refused"):
         await echo.ping(n=1)
 
 
-async def test_crossings_are_counted_and_logged_in_both_directions():
+async def test_membrane_counts_and_reports_calls_in_both_directions():
     story = []
     membrane = Membrane(
         lambda crossing: story.append((crossing.method_id, crossing.inward)),
@@ -97,7 +97,7 @@ async def test_capability_is_unwrapped_on_its_way_back_and_never_wrapped_twice()
     assert local((await wrapped.give(cap=mine)).cap) is mine
 
 
-async def test_identity_holds_across_a_connection():
+async def test_capability_keeps_its_identity_when_it_returns_through_a_remote_membrane():
     membrane = Membrane()
     inside = Lab()
     mine, theirs = pair(membrane.wrap(await echo_of(inside)))
@@ -144,7 +144,7 @@ async def test_revocation_ends_all_calls_and_capabilities_immediately():
     assert echo
 
 
-async def test_capabilities_passed_inward_are_revoked_too():
+async def test_revoking_a_membrane_also_revokes_capabilities_that_were_passed_into_it():
     membrane = Membrane()
     inside = Lab()
     await membrane.wrap(await echo_of(inside)).hold(cap=Lab())
@@ -163,7 +163,7 @@ async def test_expired_membrane_rejects_calls():
         await echo.ping(n=1)
 
 
-async def test_membranes_nest():
+async def test_call_through_nested_membranes_is_subject_to_both_of_them():
     inner, outer = Membrane(), Membrane(only({PING}))
     echo = outer.wrap(inner.wrap(await echo_of(Lab())))
     assert (await echo.ping(n=1)).n == 2

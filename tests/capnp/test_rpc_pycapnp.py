@@ -55,7 +55,7 @@ async def their_server():
 # --- our client, pycapnp's server
 
 
-async def test_client_features_work_against_a_pycapnp_server(their_server):
+async def test_our_client_can_exchange_calls_and_capabilities_with_a_pycapnp_server(their_server):
     connection = their_server.connection
     echo = connection.bootstrap(Echo)
     assert (await echo.ping(n=41)).n == 42
@@ -81,7 +81,9 @@ async def test_client_features_work_against_a_pycapnp_server(their_server):
     await until(lambda: not tables(connection), "empty tables")
 
 
-async def test_call_order_holds_across_resolution_and_embargo(their_server):
+async def test_calls_keep_their_order_when_a_pycapnp_server_resolves_a_promise_to_our_own_object(
+    their_server,
+):
     echo = their_server.connection.bootstrap(Echo)
     for waits in (0, 1, 5, 20):
         me = Lab()
@@ -209,7 +211,7 @@ def with_their_client(test):
     asyncio.run(capnp.run(run()))
 
 
-def test_pycapnp_client_features_work_against_our_server():
+def test_pycapnp_client_can_exchange_calls_and_capabilities_with_our_server():
     async def test(echo, lab, connection):
         assert (await echo.ping(41)).n == 42
         assert (await echo.child("a").child.child("b").child.child("c").child.ping(1)).n == 2

@@ -14,7 +14,7 @@ from wetware.errors import LimitError, LocalError
 KEY = bytes(range(32))
 
 
-def test_sealed_token_opens_only_unmodified_and_with_the_same_key():
+def test_sealed_token_cannot_be_opened_after_a_modification_or_with_another_key():
     sealer = Sealer(KEY)
     token = sealer.seal(b"inbox/7")
     assert sealer.open(token) == b"inbox/7"
@@ -38,7 +38,7 @@ def test_key_rotation_keeps_tokens_valid():
         Sealer(b"short")
 
 
-def test_tokens_and_keys_are_not_shown():
+def test_repr_and_str_do_not_reveal_tokens_or_keys():
     ref = SturdyRef(secrets.token_bytes(60))
     for text in (repr(ref), str(ref), f"{ref}", repr([ref]), repr(Sealer(KEY))):
         assert "secret" in text
@@ -62,7 +62,7 @@ async def test_named_token_survives_a_restart():
         SturdyRefs(Sealer(KEY), {}.get).restore(SturdyRef(token))
 
 
-async def test_live_capability_is_held_until_revoked():
+async def test_saved_live_capability_is_kept_alive_until_its_reference_is_revoked():
     lab = Lab()
     event = lab.released_event
     refs = SturdyRefs(Sealer(KEY))

@@ -104,7 +104,7 @@ async def test_calls_work_over_every_transport(kind, tmp_path, certificate):
 
 
 @pytest.mark.parametrize("kind", ["tcp", "unix", "tls", "memory"])
-async def test_close_delivers_finished_answers(kind, tmp_path, certificate):
+async def test_answers_that_are_ready_are_delivered_before_the_connection_closes(kind, tmp_path, certificate):
     big = bytes(3 << 20)
     async with connected(kind, Lab(), tmp_path, certificate) as (mine, theirs):
         echo = mine.bootstrap(Echo)
@@ -303,7 +303,7 @@ async def test_both_ends_can_offer_a_bootstrap_capability(tmp_path):
         assert (await theirs.bootstrap(Echo).ping(n=2)).n == 3
 
 
-async def test_offered_capability_can_depend_on_the_connection(tmp_path):
+async def test_server_can_choose_a_bootstrap_capability_for_each_connection(tmp_path):
     seen = []
 
     def offer(connection):
@@ -520,7 +520,7 @@ class ForeignTransport:
         return getattr(self._inner, name)
 
 
-async def test_transport_of_another_event_loop_is_accepted(tmp_path):
+async def test_vat_accepts_a_transport_that_is_not_an_asyncio_subclass(tmp_path):
     assert not issubclass(ForeignTransport, asyncio.BaseTransport)
 
     async def opening(make):
@@ -542,7 +542,7 @@ async def test_transport_of_another_event_loop_is_accepted(tmp_path):
 # --- pipes
 
 
-async def test_pipe_works_when_its_owner_transfers_the_bytes_manually():
+async def test_calls_work_over_a_pipe_whose_bytes_are_copied_manually():
     vat, guest = Vat(Lab()), Vat()
     there_out, here_out, changes = bytearray(), bytearray(), []
 
@@ -640,7 +640,7 @@ async def test_full_pipe_delivers_its_buffered_bytes_when_closed():
     assert (await second).n == 3
 
 
-async def test_guest_exit_cancels_its_calls():
+async def test_running_calls_are_cancelled_when_the_pipe_of_their_caller_ends():
     lab = Lab()
     vat = Vat(lab)
     _, pipe = vat.pipe(lambda _: True, lambda: None)

@@ -155,7 +155,7 @@ async def test_buffered_writes_are_flushed_on_close_and_dropped_on_abort(met, en
     assert told.events == expected
 
 
-async def test_write_to_a_closed_peer_loses_the_connection(met):
+async def test_writing_to_a_closed_peer_reports_the_connection_as_lost(met):
     """The written data is lost, and then the protocol is notified."""
     transport, told, other = await met()
     transport.pause_reading()
@@ -168,7 +168,7 @@ async def test_write_to_a_closed_peer_loses_the_connection(met):
     transport.abort()
 
 
-async def test_paused_reading_delays_data_until_resumed(met):
+async def test_no_data_is_delivered_while_reading_is_paused(met):
     transport, told, other = await met()
     transport.pause_reading()
     assert not transport.is_reading()
@@ -182,7 +182,7 @@ async def test_paused_reading_delays_data_until_resumed(met):
     assert told.heard == b"later"
 
 
-async def test_protocol_error_closes_the_connection_and_reaches_the_loop_handler(met):
+async def test_exception_in_the_protocol_closes_the_connection_and_is_reported_to_the_event_loop(met):
     _, told, other = await met(fails=True)
     other.send(b"anything")
     await told.lost

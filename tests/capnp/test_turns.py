@@ -83,7 +83,7 @@ def read(turns, *what):
     turns.run_callbacks()
 
 
-def test_callbacks_scheduled_during_a_read_run_after_it_in_order(loop, turns):
+def test_callbacks_scheduled_during_a_read_run_in_order_right_after_the_read(loop, turns):
     done = []
     read(turns, lambda: done.append(1), lambda: (done.append(2), turns.call_soon(lambda: done.append(3))))
     assert done == [1, 2, 3]
@@ -98,7 +98,7 @@ def test_callback_scheduled_outside_a_read_runs_in_the_next_iteration(loop, turn
     assert done == [1]
 
 
-def test_already_ready_loop_callback_runs_first(loop, turns):
+def test_event_loop_callback_that_is_already_ready_runs_before_the_callbacks_of_a_read(loop, turns):
     done = []
     loop.call_soon(lambda: done.append("another"))
     read(turns, lambda: done.append(1))
@@ -107,7 +107,7 @@ def test_already_ready_loop_callback_runs_first(loop, turns):
     assert done == ["another", 1]
 
 
-def test_loop_callback_that_becomes_ready_runs_before_remaining_callbacks(loop, turns):
+def test_callbacks_of_a_read_give_way_when_an_event_loop_callback_becomes_ready(loop, turns):
     done = []
     read(turns, lambda: loop.call_soon(lambda: done.append("another")), lambda: done.append(1))
     assert not done
@@ -139,7 +139,7 @@ def test_tasks_woken_by_the_last_read_run_in_the_same_iteration(loop, turns):
     assert not loop._ready
 
 
-def test_woken_tasks_are_left_to_the_loop_if_it_has_other_callbacks(loop, turns):
+def test_task_woken_by_a_read_waits_its_turn_if_the_event_loop_has_other_callbacks(loop, turns):
     done = []
     loop.call_soon(Handle(lambda: done.append("another")))
     last_read(turns, Handle(lambda: done.append("woken")))

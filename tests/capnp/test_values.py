@@ -52,7 +52,7 @@ def test_str_shows_message_contents_and_repr_is_bounded():
     assert '0x"01 02"' in str(e.Pointers.new(data=b"\1\2"))
 
 
-def test_any_pointers_print_their_kind_and_compare_by_content():
+def test_anypointer_field_is_printed_as_its_kind_and_compared_by_its_content():
     one, other = (e.Shape.new(name=name, any=e.Person.new(id=3)) for name in ("", None))
     assert str(one) == '(name = "", any = <struct>)'
     assert one == other
@@ -132,7 +132,7 @@ def test_from_dict_error_names_the_invalid_field():
         (e.Shape, '{"at": [1]}'),
     ],
 )
-def test_json_of_another_shape_is_refused(kind, text):
+def test_json_that_does_not_fit_the_schema_is_refused(kind, text):
     with pytest.raises(EncodeError, match="does not fit"):
         from_json(kind, text)
 
@@ -154,7 +154,7 @@ def test_enums_are_set_by_name():
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_json_matches_capnp_convert(seed):
+def test_json_conversion_agrees_with_the_capnp_tool(seed):
     """Converts random structs of the test schema in both directions."""
     loader = Nodes(HERE / "everything.capnp")
     values = Values(loader, seed)

@@ -75,7 +75,7 @@ def test_framer_reports_pending_bytes():
     assert framer.pending == 0
 
 
-def test_declared_size_does_not_allocate_memory():
+def test_framer_does_not_allocate_memory_for_bytes_that_are_only_announced():
     framer = Framer()
     framer.feed(hexa("00000000 ffff7f00"))
     assert framer.pending <= 8
@@ -85,7 +85,7 @@ def test_declared_size_does_not_allocate_memory():
     "head",
     ["ffffffff 01000000", "00020000 01000000", "00000000 01008000", "01000000 00008000 00008000 00000000"],
 )
-def test_oversized_message_is_rejected_from_its_segment_table(head):
+def test_oversized_message_is_rejected_as_soon_as_its_segment_table_is_read(head):
     with pytest.raises(MessageLimitError) as caught:
         Framer().feed(hexa(head))
     assert caught.value.limit in ("segments", "message_bytes")

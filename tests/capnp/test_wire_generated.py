@@ -133,7 +133,7 @@ def test_text_and_data_round_trip():
     assert reread(e.Pointers.new(text="a\0b")).text == "a\0b"
 
 
-def test_pointer_defaults_are_copied_on_write():
+def test_modifying_a_pointer_field_does_not_change_its_default_value():
     made = e.Defaults.new()
     assert made.point.x == 7
     made.point.y = 1
@@ -147,7 +147,7 @@ def test_pointer_defaults_are_copied_on_write():
 
 
 class TestUnions:
-    def test_which_names_the_active_union_member(self):
+    def test_which_attribute_is_the_name_of_the_active_union_member(self):
         assert e.Shape.new().which == "circle"
         members = {"square": 2.0, "nothing": True, "polygon": [{"x": 1}], "at": {"x": 3}, "small": 1}
         for name, value in members.items():
@@ -289,7 +289,7 @@ def test_docstrings_come_from_the_schema():
 
 
 class TestAnyPointer:
-    def test_any_pointer_holds_every_pointer_kind(self):
+    def test_anypointer_field_can_hold_text_data_a_struct_or_a_list(self):
         made = e.Pointers.new()
         assert made.any.is_null
         assert made.any.kind == "null"
@@ -313,7 +313,7 @@ class TestAnyPointer:
         made.any = None
         assert made.any.is_null
 
-    def test_any_pointer_read_as_the_wrong_type_raises(self):
+    def test_reading_an_anypointer_field_as_the_wrong_type_raises_decode_error(self):
         made = reread(e.Pointers.new(any=Point.new(x=1)))
         as_client, as_list = made.any.as_client, made.any.as_list
         for read in (
@@ -327,7 +327,7 @@ class TestAnyPointer:
         with pytest.raises(DecodeError):
             reread(e.Pointers.new(any="x")).any.as_struct(Point)
 
-    def test_null_any_pointer_reads_as_empty(self):
+    def test_null_anypointer_field_is_read_as_an_empty_value_of_any_type(self):
         null = reread(e.Pointers.new()).any
         assert (null.as_text(), null.as_data(), null.as_struct(Point).x) == ("", b"", 0)
         assert list(null.as_list(TEXT_LIST)) == []
@@ -339,7 +339,7 @@ class TestAnyPointer:
 
 
 class TestCapabilities:
-    def test_capability_table_holds_the_assigned_hooks(self):
+    def test_capabilities_assigned_to_fields_are_added_to_the_capability_table(self):
         one, two = FakeHook("one"), FakeHook("two")
         made = e.Pointers.new(cap=e.Lab(one), any_cap=Client(two))
         assert made._m.caps == [one, two]
@@ -373,7 +373,7 @@ class TestCapabilities:
         shape = e.Shape.new(lab=e.Lab(hooks[0]))
         assert shape.lab._hook is hooks[0]
 
-    def test_copy_includes_capabilities(self):
+    def test_copy_of_a_struct_keeps_its_capabilities(self):
         hooks = [FakeHook(str(i)) for i in range(4)]
         inner = e.Pointers.new(cap=e.Lab(hooks[1]), any=Client(hooks[2]), pointers={"cap": e.Lab(hooks[3])})
         into_empty = e.Pointers.new(pointers=inner)

@@ -33,7 +33,7 @@ def test_generated_standard_modules_are_up_to_date(name):
     assert path.read_text() == text
 
 
-def test_bootstrap_and_generated_schema_decoders_agree():
+def test_handwritten_schema_decoder_agrees_with_the_generated_one():
     """The hand-written decoder and the generated `schema_capnp` see the same nodes."""
     from wetware.capnp.standard.schema_capnp import CodeGeneratorRequest
 
@@ -109,7 +109,7 @@ def test_hanging_compiler_times_out(tmp_path, monkeypatch):
         compile_schemas([HERE / "common.capnp"])
 
 
-def test_command_writes_modules_and_reports_errors_without_a_traceback(tmp_path, capsys):
+def test_generator_command_writes_a_module_or_reports_the_error_without_a_traceback(tmp_path, capsys):
     good = write(tmp_path, "a-b.capnp", "@0xd8a2c5a2b7e3f197;\nstruct A { x @0 :Int32; }\n")
     assert main([str(good)]) == 0
     assert (tmp_path / "a_b_capnp.py").is_file()
@@ -131,7 +131,7 @@ def test_command_writes_modules_and_reports_errors_without_a_traceback(tmp_path,
         ("new", "new_", "NEW"),
     ],
 )
-def test_schema_names_map_to_member_and_constant_names(name, member, constant):
+def test_names_in_a_schema_are_converted_to_python_member_and_constant_names(name, member, constant):
     assert (member_name(name), constant_name(name)) == (member, constant)
 
 

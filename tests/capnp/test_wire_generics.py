@@ -29,7 +29,7 @@ class Recorder(Hook):
         return self
 
 
-def test_bound_structs_have_typed_fields():
+def test_fields_of_a_generic_struct_have_the_types_that_its_parameters_are_bound_to():
     hook = Recorder()
     bound = e.Bound.new(
         text={"value": "t", "label": "l"},
@@ -145,6 +145,6 @@ def test_pycapnp_reads_bound_generics():
     assert e.Bound.read(there.to_bytes()).person.value.name == "Ada"
 
 
-def test_clients_of_any_binding_are_equal():
+def test_clients_of_one_capability_are_equal_regardless_of_their_type_arguments():
     hook = Recorder()
     assert e.Sender(hook) == e.Sender_of_Data(hook) == Client(hook)

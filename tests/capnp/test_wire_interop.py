@@ -183,7 +183,7 @@ def test_defaults_agree_with_pycapnp(theirs):
     assert [list(row) for row in ours.nested] == [list(row) for row in there.nested]
 
 
-def test_any_pointers_agree_with_pycapnp(theirs):
+def test_pycapnp_can_read_our_anypointer_fields(theirs):
     ours = everything_capnp.Pointers.new(any="some text")
     with theirs.Pointers.from_bytes(bytes(frame(ours))) as again:
         assert again.any.as_text() == "some text"

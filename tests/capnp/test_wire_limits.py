@@ -130,7 +130,7 @@ def test_indexing_a_list_in_a_loop_stays_within_the_limit():
     assert sum(lists.points[i].x for i in range(len(lists.points))) == 5000 * 4999 // 2
 
 
-def test_unbounded_rereading_hits_the_traversal_limit():
+def test_reading_a_large_field_thousands_of_times_exceeds_the_traversal_limit():
     message = read_message(bytes(frame(e.Pointers.new(data=bytes(1 << 20)))))
     root = message.root(e.Pointers)
     with pytest.raises(MessageLimitError):

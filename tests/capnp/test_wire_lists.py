@@ -114,7 +114,7 @@ def test_bytes_are_accepted_for_a_uint8_list():
     assert bytes(reread(lists).uint8s.view()) == b"\x01\x02\xff"
 
 
-def test_views_are_typed_and_zero_copy():
+def test_view_of_a_numeric_list_has_the_element_type_and_copies_no_bytes():
     data = bytes(frame(e.Lists.new(int32s=[1, -2, 3], float64s=[0.5], datas=[bytes(10_000)])))
     lists = e.Lists.read(data)
     assert lists.int32s.view().tolist() == [1, -2, 3]
@@ -122,7 +122,7 @@ def test_views_are_typed_and_zero_copy():
     assert lists.int32s.view().obj is data
 
 
-def test_lists_compare_with_sequences():
+def test_list_field_equals_a_python_sequence_with_the_same_elements():
     lists = e.Lists.new(int32s=[1, 2], texts=["a"])
     assert lists.int32s == [1, 2]
     assert lists.texts == ("a",)

@@ -33,7 +33,7 @@ def words(*lines):
     return bytes.fromhex("".join(line.partition("#")[0] for line in lines))
 
 
-def test_struct_pointer_decodes_fields_and_defaults():
+def test_struct_fields_are_decoded_and_absent_fields_get_their_defaults():
     message = MessageReader(
         [
             words(

@@ -29,7 +29,7 @@ def test_version_option_prints_the_version(ww):
     assert (done.returncode, done.stdout) == (0, f"ww {__version__}\n".encode())
 
 
-def test_help_names_every_command_and_imports_none(python):
+def test_help_lists_every_command_without_importing_heavy_modules(python):
     printed = python(
         "import sys\n"
         "from wetware.cli.app import run_command_line\n"
@@ -90,7 +90,7 @@ def test_usage_error_prints_one_message_and_exits_2(ww, arguments, says):
     assert done.stdout == b""
 
 
-def test_missing_option_value_points_to_the_command_help(capsys):
+def test_error_for_a_missing_option_value_suggests_the_help_of_the_command(capsys):
     assert run_command_line(["cluster", "run", "--env"]) == ExitCode.USAGE
     assert "ww cluster run --help" in capsys.readouterr().err
 
@@ -249,7 +249,7 @@ def test_completion_offers_commands_and_options(ww):
     assert done.stdout == b"plain,--deadline\n"
 
 
-def test_no_escape_codes_on_a_terminal_without_color():
+def test_usage_error_on_a_terminal_has_no_escape_codes_if_color_is_disabled():
     controller, terminal = pty.openpty()
     done = subprocess.run(
         [sys.executable, "-c", START, "nonsense"],

@@ -49,7 +49,7 @@ def detached(fleet):
             continue
 
 
-def test_detached_nodes_can_be_listed_stopped_and_their_logs_read(fleet, detached):
+def test_background_nodes_can_be_stopped_and_their_logs_can_be_read_afterwards(fleet, detached):
     one = detached("--meta", "name=anna")
     other = detached()
     assert {row["peer"] for row in fleet.ask("ls")["nodes"]} >= {one["peer"]}
@@ -111,7 +111,7 @@ def test_old_logs_are_deleted(logs, monkeypatch):
         find_log("12D3KooW")
 
 
-def test_logs_rejects_a_node_id_as_a_process(ww):
+def test_ww_logs_rejects_a_node_id_where_it_expects_a_process(ww):
     done = ww("logs", "k3fWq9")
     assert done.returncode == 2
     assert b"invalid process 'k3fWq9'" in done.stderr

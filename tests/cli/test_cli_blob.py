@@ -58,7 +58,7 @@ def test_directory_can_be_uploaded_listed_fetched_and_removed(fleet, data, tmp_p
     assert fleet.ww("blob", "get", "data", code=127).stdout == b""
 
 
-def test_get_writes_a_file_to_stdout(fleet, tmp_path):
+def test_blob_get_can_write_a_file_to_stdout(fleet, tmp_path):
     (tmp_path / "hello").write_bytes(b"hello\n")
     first, second = fleet.nodes[:2]
     fleet.ww("blob", "put", tmp_path / "hello", "--on", first.short, "--name", "greeting", code=0)
@@ -69,7 +69,7 @@ def test_get_writes_a_file_to_stdout(fleet, tmp_path):
     fleet.ww("blob", "rm", cid, "--all", code=0)
 
 
-def test_get_is_silent_when_the_stdout_reader_exits(fleet, tmp_path):
+def test_blob_get_prints_no_error_when_the_reader_of_its_output_exits(fleet, tmp_path):
     (tmp_path / "large").write_bytes(bytes(9_000_000))
     fleet.ww("blob", "put", tmp_path / "large", code=0)
     with fleet.command("blob", "get", "large", "-") as get:
@@ -79,7 +79,7 @@ def test_get_is_silent_when_the_stdout_reader_exits(fleet, tmp_path):
     fleet.ww("blob", "rm", "large", code=0)
 
 
-def test_cluster_run_uploads_a_directory_read_only(fleet, data, c_program):
+def test_cluster_run_gives_the_program_a_read_only_copy_of_a_local_directory(fleet, data, c_program):
     program = c_program("files")
     where = f"--dir={data}:/data"
     done = fleet.ww("cluster", "run", "--spread", 3, where, program, "read", "/data/a.txt", code=0)

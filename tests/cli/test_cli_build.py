@@ -60,7 +60,7 @@ def test_json_output_describes_the_build(ww, app, tmp_path):
     assert len(made["packages"][0]["sha256"]) == 64
 
 
-def test_build_without_packages_has_the_cid_of_the_bundled_folder(ww, tmp_path):
+def test_building_a_folder_without_dependencies_gives_the_same_cid_as_bundling_it(ww, tmp_path):
     (tmp_path / "plain").mkdir()
     (tmp_path / "plain" / "__main__.py").write_text("print('hello')")
     made = json.loads(ww("build", "--json", "plain", cwd=tmp_path).stdout)

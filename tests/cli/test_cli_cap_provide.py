@@ -71,7 +71,7 @@ async def becomes(store, name, state, since=0):
 
 
 @pytest.mark.slow
-async def test_http_is_provided_as_nodes_join_and_leave(place):
+async def test_ww_cap_provide_keeps_a_capability_available_while_nodes_join_and_leave(place):
     async with WebServer({"/": "hello"}) as server:
         one, first = await place.node()
         http = await place.ww("cap", "provide", "web", "--http", f"site.test:80={server.at}")

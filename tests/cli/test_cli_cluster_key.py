@@ -29,7 +29,7 @@ def ww(capsys):
     return run
 
 
-def test_create_makes_one_key_and_only_show_prints_the_secret(ww, path):
+def test_secret_of_a_new_cluster_key_is_printed_only_by_the_show_command(ww, path):
     code, out, _ = ww("create")
     assert code == 0
     [key] = load_ring(path).keys
@@ -44,13 +44,13 @@ def test_create_makes_one_key_and_only_show_prints_the_secret(ww, path):
     assert load_ring(path).keys == (key,)
 
 
-def test_show_without_a_key_suggests_create(ww, path):
+def test_showing_a_missing_cluster_key_suggests_creating_one(ww, path):
     code, out, err = ww("show")
     assert (code, out) == (1, "")
     assert "create one with `ww cluster key create`" in err
 
 
-def test_importing_a_different_key_requires_replace(ww, path, tmp_path, monkeypatch):
+def test_importing_a_different_cluster_key_requires_the_replace_option(ww, path, tmp_path, monkeypatch):
     ww("create")
     _, shown, _ = ww("show")
     key = load_ring(path).keys[0]

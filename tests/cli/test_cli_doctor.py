@@ -64,7 +64,7 @@ def test_insufficient_resource_is_reported_with_a_remedy(what, name, value, monk
     assert found.todo
 
 
-def test_limited_address_space_is_reported_as_optional_with_a_remedy(monkeypatch):
+def test_doctor_suggests_ulimit_when_the_address_space_is_limited(monkeypatch):
     assert "need no bounds checks" in run_check("checks of memory").found
     monkeypatch.setattr("wetware.wasm.memories.has_address_space", lambda: False)
     found = run_check("checks of memory")
@@ -90,7 +90,7 @@ def test_missing_compilers_do_not_fail_the_check(monkeypatch):
     assert Health(found).exit_code == 0
 
 
-def test_exception_in_a_check_becomes_a_one_line_finding(monkeypatch):
+def test_doctor_reports_an_exception_in_a_check_on_one_line(monkeypatch):
     def broken():
         raise LocalError("it is\nbroken")
 

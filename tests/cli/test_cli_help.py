@@ -84,7 +84,7 @@ def test_unknown_command_without_a_close_match_gets_no_suggestion(ww):
     assert done.stderr.decode().splitlines()[1] == "ww: hint: ww --help lists the commands"
 
 
-def test_help_command_completes_command_names(ww):
+def test_shell_completion_offers_command_names_after_ww_help(ww):
     def completed(words):
         variables = {
             "_WW_COMPLETE": "bash_complete",

@@ -66,7 +66,7 @@ def test_non_program_file_is_identified_as_not_runnable(content, kind, says):
     assert found.cid == str(Cid.of(content))
 
 
-def test_every_wasi_function_has_a_group():
+def test_every_provided_wasi_function_is_assigned_to_a_category():
     groups = group_wasi_imports([name for _, name in PROVIDED_IMPORTS])
     assert "unknown" not in groups
     assert {"fd_read", "fd_write", "fd_close", "fd_fdstat_get"} <= set(groups["stdio"])
@@ -107,7 +107,7 @@ def test_long_table_is_truncated_in_text_but_complete_in_json():
     assert len(found.to_json()["exports"]) == 5000
 
 
-def test_missing_file_exits_not_found(ww, tmp_path):
+def test_inspecting_a_missing_file_exits_with_the_not_found_code(ww, tmp_path):
     done = ww("inspect", tmp_path / "absent.wasm")
     assert done.returncode == ExitCode.NOT_FOUND
     assert b"ww: error: " in done.stderr

@@ -43,14 +43,14 @@ def test_items_are_read_from_common_file_formats(name, content, items):
         (b"PK\x03\x04", "save it as CSV"),
     ],
 )
-def test_unusable_item_file_names_the_cause(content, problem):
+def test_error_for_an_unusable_item_file_states_the_cause(content, problem):
     with pytest.raises(LocalError, match=problem):
         read_items(content, "a.csv", None, None)
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(4 * WAIT_SECONDS)
-def test_running_job_finishes_when_its_node_stops(fleet):
+def test_stopping_a_node_lets_its_running_job_finish(fleet):
     def job(*words, **options):
         return json.loads(fleet.ww("job", *words, "--json", code=0, **options).stdout or "{}")
 

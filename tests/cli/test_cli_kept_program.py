@@ -39,6 +39,6 @@ def test_stored_program_runs_by_cid(fleet):
         assert f"no node of the cluster has the program {ABSENT}" in done.stderr.decode()
 
 
-def test_cid_without_a_reachable_node_exits_127(fleet):
+def test_running_a_cid_exits_with_127_if_no_node_is_reachable(fleet):
     done = fleet.ww("run", ABSENT, "--json", code=127)
     assert b"no node could be reached to look it up as a CID" in done.stderr

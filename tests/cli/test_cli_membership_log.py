@@ -42,7 +42,7 @@ async def story(*acts, present=()):
     return [line.removeprefix(f"{PEER} ") for line in lines]
 
 
-async def test_node_that_joined_before_logging_started_is_logged():
+async def test_node_is_logged_even_if_it_joined_before_logging_started():
     assert await story(present=[PEER]) == ["joined (anna)"]
 
 
@@ -58,7 +58,7 @@ async def test_membership_events_are_logged_as_text():
     ]
 
 
-async def test_all_updates_except_load_changes_are_logged():
+async def test_metadata_changes_are_logged_unless_only_the_load_has_changed():
     assert await story(
         Joined(PEER),
         ("disk=big", "ww.load=1"),
@@ -75,7 +75,7 @@ async def test_duplicate_node_key_is_reported_once():
     assert "another node uses the same key: give each node its own --data directory" in told[3]
 
 
-async def test_restarts_far_apart_in_time_are_each_logged():
+async def test_every_restart_is_logged_if_the_restarts_are_far_apart_in_time():
     times = iter(range(0, 10_000, 100))
     lines = []
     await log_membership_events(

@@ -22,7 +22,7 @@ def given(**options):
     return *pop_network_options(options), options
 
 
-def test_no_network_access_by_default():
+def test_program_gets_no_network_access_by_default():
     assert given() == (None, None, {"memory": 1})
 
 

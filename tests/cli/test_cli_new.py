@@ -16,7 +16,7 @@ LANGUAGES = ["python", "go", "c"]
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_new_creates_a_project_from_the_template(ww, tmp_path, language):
+def test_ww_new_creates_a_project_from_a_template(ww, tmp_path, language):
     done = ww("new", language, "first try", cwd=tmp_path)
     assert (done.returncode, done.stderr) == (0, b"")
     said = done.stdout.decode()
@@ -30,7 +30,7 @@ def test_new_creates_a_project_from_the_template(ww, tmp_path, language):
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_json_lists_files_and_next_steps(ww, tmp_path, language):
+def test_json_output_of_ww_new_lists_the_files_and_the_next_steps(ww, tmp_path, language):
     done = ww("new", "--json", language, tmp_path / "x")
     made = json.loads(done.stdout)
     assert made["path"] == str(tmp_path / "x")
@@ -42,7 +42,7 @@ def test_json_lists_files_and_next_steps(ww, tmp_path, language):
     ("words", "offers"),
     [("ww n", "new"), ("ww new p", "python"), ("ww build --f", "--find-links"), ("ww build -", "--output")],
 )
-def test_shell_completion_offers_the_arguments(ww, words, offers):
+def test_shell_completion_offers_the_arguments_of_ww_new(ww, words, offers):
     variables = {"_WW_COMPLETE": "bash_complete", "COMP_WORDS": words, "COMP_CWORD": str(words.count(" "))}
     assert offers in ww(env=variables).stdout.decode()
 
@@ -59,7 +59,7 @@ def test_existing_files_are_never_overwritten(ww, tmp_path):
     assert "is a file" in done.stderr.decode()
 
 
-def test_empty_folder_is_used_and_names_the_project(ww, tmp_path):
+def test_project_created_in_an_existing_empty_folder_is_named_after_the_folder(ww, tmp_path):
     (tmp_path / "here").mkdir()
     done = ww("new", "c", ".", cwd=tmp_path / "here")
     assert done.returncode == 0

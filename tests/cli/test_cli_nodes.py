@@ -49,7 +49,7 @@ def info(pid, ppid=1, cpu=0.0, created=1.0, args=(), state="running", memory=0):
     ("text", "target"),
     [("7", Target(7)), ("7@abc", Target(7, "abc")), ("4294967295@host@x", Target(2**32 - 1, "host@x"))],
 )
-def test_process_target_parses_and_formats(text, target):
+def test_process_target_is_parsed_and_formatted_back_to_the_same_text(text, target):
     assert parse_target(text) == target
     assert str(target) == text
 
@@ -116,7 +116,7 @@ def test_shortened_node_name_resolves_to_the_same_node(tails):
         assert find_node(name, rows) is one
 
 
-def test_meta_conditions_work_with_and_without_the_meta_prefix():
+def test_metadata_condition_matches_with_or_without_the_meta_prefix():
     assert [r.id_suffix for r in ROWS if matches_conditions(r, [parse_condition("gpu=yes")])] == ["AAAxyz"]
     assert [r.id_suffix for r in ROWS if matches_conditions(r, [parse_condition("meta=gpu=y*")])] == [
         "AAAxyz"
@@ -166,7 +166,7 @@ def listing(**changes):
     return Listing(**{**facts, **changes})
 
 
-def test_ps_text_has_columns_and_escapes_arguments(capsys, monkeypatch):
+def test_ww_ps_prints_a_table_and_escapes_control_characters_in_arguments(capsys, monkeypatch):
     monkeypatch.setenv("TZ", "UTC")
     show(listing(), as_json=False)
     title, header, line = capsys.readouterr().out.splitlines()
@@ -212,7 +212,7 @@ def test_cpu_share_is_computed_between_samples():
     assert found == [("AAAxyz", 2, 1.0), ("AAAbcd", 2, 0.25), ("AAAbcd", 3, 0.1)]
 
 
-def test_top_text_has_a_summary_with_unreachable_nodes(capsys):
+def test_summary_line_of_ww_top_mentions_unreachable_nodes(capsys):
     usages = compute_cpu_usage(ROWS, {}, {ROWS[0].peer: [info(2, cpu=1.0, memory=1 << 20)]}, 2.0)
     look = CpuSample(usages, short_names(ROWS), 3, [UnreachableNode(ROWS[2], "it hangs")])
     show(look, as_json=False)
@@ -229,7 +229,7 @@ def test_subtree_selection_returns_a_process_and_its_descendants():
 
 
 # --- exit codes ---
-def test_multi_process_run_exits_with_the_code_of_the_first_failure():
+def test_running_several_processes_exits_with_the_code_of_the_first_one_that_failed():
     def ran(*reasons, interrupted=0):
         return ExitedProcesses("p", "z", [("2@x", ROWS[0], 0.1, reason) for reason in reasons], interrupted)
 

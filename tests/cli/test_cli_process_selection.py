@@ -65,7 +65,7 @@ def test_invalid_filter_is_a_usage_error(condition, says):
         Filter([condition])
 
 
-def test_filter_on_exited_state_includes_ended_processes():
+def test_ended_processes_are_requested_only_if_the_filter_asks_for_the_exited_state():
     assert Filter(["state=exited"]).wants_ended
     assert not Filter(["state=paused", "exit_code=0"]).wants_ended
     assert Filter(["reason=exited*"]).matches(facts(reason=Exited(3)), ROW)
@@ -81,7 +81,7 @@ def test_filter_on_exited_state_includes_ended_processes():
         ("", ""),
     ],
 )
-def test_template_formats_process_fields(template, line):
+def test_output_template_is_filled_with_the_fields_of_a_process(template, line):
     assert Template(template).line(facts(), escape_controls) == line
 
 
@@ -123,7 +123,7 @@ def test_ps_selects_running_and_ended_processes(fleet):
     assert lines("-q") == []
 
 
-def test_quiet_and_format_are_mutually_exclusive(ww):
+def test_quiet_option_cannot_be_combined_with_the_format_option(ww):
     done = ww("ps", "-q", "--format", "{pid}")
     assert done.returncode == 2
     assert b"use only one of" in done.stderr

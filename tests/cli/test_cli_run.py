@@ -69,7 +69,7 @@ def test_arguments_after_the_file_go_to_the_program(requests, words):
 @pytest.mark.parametrize(
     "words", [["prog.wasm"], ["dir/x.py", "--help", "--", ""], ["..", "a"], ["no such file"], ["z" * 59]]
 )
-def test_fast_path_and_parser_build_the_same_request(requests, words):
+def test_fast_path_builds_the_same_request_as_the_full_parser(requests, words):
     requests.result = result(7)
     assert run_fast_path(["run", *words]) == run_command_line(["run", *words]) == 7
     plain, parsed = requests
@@ -90,7 +90,7 @@ def test_fast_path_is_skipped_when_options_are_set_in_the_environment(requests, 
     assert not requests
 
 
-def test_fast_path_and_parser_report_failures_identically(capsys, tmp_path):
+def test_fast_path_reports_a_failure_exactly_as_the_full_parser_does(capsys, tmp_path):
     codes, said = [], []
     for run in run_fast_path, run_command_line:
         codes.append(run(["run", str(tmp_path / "absent.wasm")]))
@@ -100,7 +100,7 @@ def test_fast_path_and_parser_report_failures_identically(capsys, tmp_path):
     assert "absent.wasm" in said[0].err
 
 
-def test_file_may_follow_a_double_dash(requests):
+def test_program_path_is_accepted_after_a_double_dash(requests):
     run_command_line(["run", "--", "prog.wasm", "x"])
     assert (requests[0].program, list(requests[0].arguments)) == (Path("prog.wasm"), ["x"])
 

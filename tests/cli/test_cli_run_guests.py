@@ -112,14 +112,14 @@ def test_a_program_is_read_from_stdin(ww, c_program, wat_program):
 
 
 @pytest.mark.parametrize("kind", ["unreachable", "divide", "bounds", "call"])
-def test_trap_exits_134_with_its_reason(ww, c_program, kind):
+def test_ww_run_exits_with_134_and_prints_the_reason_when_the_program_traps(ww, c_program, kind):
     done = ww("run", c_program("trap"), kind)
     assert done.returncode == ExitCode.TRAPPED
     assert done.stdout == b"trapping\n"
     assert b"trapped: " in done.stderr
 
 
-def test_deadline_exits_124(ww, wat_program):
+def test_ww_run_exits_with_124_when_the_deadline_passes(ww, wat_program):
     done = ww("run", "--deadline", "50ms", wat_program("spin"))
     assert done.returncode == ExitCode.DEADLINE
     assert b"reached its deadline limit of 50.0 ms\n" in done.stderr
@@ -128,7 +128,9 @@ def test_deadline_exits_124(ww, wat_program):
 @pytest.mark.parametrize(
     ("options", "program"), [(["--cpu", "50ms"], "spin"), (["--output", "1kB"], "flood")]
 )
-def test_other_limits_exit_125(ww, wat_program, options, program):
+def test_ww_run_exits_with_125_when_a_limit_other_than_the_deadline_is_exceeded(
+    ww, wat_program, options, program
+):
     done = ww("run", "--json", *options, wat_program(program))
     assert done.returncode == ExitCode.LIMIT
     reason = json.loads(done.stderr.splitlines()[-1])["reason"]
@@ -148,7 +150,7 @@ def test_module_with_excessive_requirements_exits_126(ww, wat_program, name):
     assert ww("run", wat_program(name)).returncode == ExitCode.NOT_RUNNABLE
 
 
-def test_folder_exits_126_and_missing_file_exits_127(ww, tmp_path):
+def test_ww_run_exits_with_126_for_an_empty_folder_and_with_127_for_a_missing_file(ww, tmp_path):
     assert ww("run", tmp_path).returncode == ExitCode.NOT_RUNNABLE
     done = ww("run", tmp_path / "absent.wasm")
     assert (done.returncode, done.stdout) == (ExitCode.NOT_FOUND, b"")
@@ -228,7 +230,7 @@ def test_ctrl_c_leaves_no_child_processes(start, c_program, options):
         os.killpg(process.pid, 0)
 
 
-def test_ignored_signal_stays_ignored(start, c_program):
+def test_signal_that_was_ignored_when_ww_started_does_not_kill_the_guest(start, c_program):
     process = start(c_program("spin"), preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
     assert process.stdout.readline() == b"spinning\n"
     process.send_signal(signal.SIGHUP)
@@ -325,7 +327,7 @@ def below(pid):
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
-def test_closed_stdout_reader_is_reported_to_the_guest(start, wat_program):
+def test_guest_notices_when_the_reader_of_its_stdout_closes_the_pipe(start, wat_program):
     process = start("--deadline", "60s", wat_program("flood"))
     process.stdout.read(10)
     process.stdout.close()
@@ -375,7 +377,7 @@ def test_guest_escape_sequences_are_filtered_on_a_terminal(tmp_path):
     assert seen_on_a_terminal(tmp_path / "attack.wat") == b"textred\r\n"
 
 
-def test_raw_output_passes_escape_sequences_to_a_terminal(tmp_path):
+def test_escape_sequences_reach_the_terminal_with_the_raw_output_option(tmp_path):
     (tmp_path / "attack.wat").write_text(ATTACK)
     raw = seen_on_a_terminal("--raw-output", tmp_path / "attack.wat")
     assert raw == b"\x1b]0;owned\x07text\x1b[31mred\r\n"

@@ -133,7 +133,7 @@ def test_python_entry_point_takes_precedence_over_cargo_toml(tmp_path):
     assert find_source(tmp_path).language == "python"
 
 
-def test_new_creates_a_rust_project(ww, tmp_path):
+def test_ww_new_creates_a_rust_project(ww, tmp_path):
     made = json.loads(ww("new", "--json", "rust", tmp_path / "3 d").stdout)
     assert set(made["files"]) == {
         "Cargo.toml",

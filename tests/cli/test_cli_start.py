@@ -115,7 +115,7 @@ def test_unconfigured_nodes_discover_each_other_and_stop_cleanly(start, ls, ww, 
 
 
 @pytest.mark.parametrize("abstract", [False, True])
-def test_service_manager_is_notified_of_ready_and_stopping(start, tmp_path, abstract):
+def test_service_manager_is_notified_when_the_node_is_ready_and_when_it_stops(start, tmp_path, abstract):
     path = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.settimeout(CAP)
@@ -181,7 +181,7 @@ def test_invalid_policy_prevents_startup(ww, env, tmp_path):
     assert b"use one of allow, only, deny" in done.stderr
 
 
-def test_deny_policy_rejects_logins(start, ww, env, tmp_path):
+def test_node_rejects_logins_if_its_login_policy_is_deny(start, ww, env, tmp_path):
     path = tmp_path / "policy.toml"
     path.write_text("[login]\npolicy = 'deny'\n")
     start("--policy", str(path)).event("started")
@@ -191,7 +191,7 @@ def test_deny_policy_rejects_logins(start, ww, env, tmp_path):
 
 
 @pytest.mark.slow
-def test_stale_entry_of_a_killed_node_is_ignored(start, ls, ww, env):
+def test_killed_node_is_no_longer_listed(start, ls, ww, env):
     node = start()
     node.event("started")
     node.process.send_signal(signal.SIGKILL)
@@ -207,7 +207,7 @@ def test_unreachable_peer_is_reported_with_its_cause(ww, env):
     assert b"could not reach any node within 2 s: 127.0.0.1:1: connection refused" in done.stderr
 
 
-def test_run_does_not_import_cluster_modules(python):
+def test_ww_run_does_not_import_the_cluster_modules(python):
     """`ww run` does not need `cryptography`, which is slow to import."""
     loaded = python(
         "import sys\n"
@@ -262,7 +262,7 @@ def test_invalid_condition_is_a_usage_error(ww, env):
     assert b"use KEY=VALUE" in done.stderr
 
 
-def test_started_event_includes_the_pid(start):
+def test_node_reports_its_pid_when_it_starts(start):
     node = start()
     fact = node.event("started")
     assert fact["pid"] == node.process.pid

@@ -73,7 +73,7 @@ def test_unterminated_control_string_ends_at_the_newline():
     assert shown(b"\x1b]0;unfinished\nnext line") == b"\nnext line"
 
 
-def test_unterminated_control_string_has_bounded_buffering():
+def test_filter_buffers_only_a_limited_part_of_an_unterminated_control_string():
     text = b"\x1b]0;" + b"x" * (3 * MAX_SEQUENCE_LENGTH)
     escapes = EscapeFilter()
     out = b"".join(escapes.feed(text[at : at + 100]) for at in range(0, len(text), 100))

@@ -68,7 +68,7 @@ async def act(page, what, process, origin=None):
     return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", origin or page)])
 
 
-async def test_processes_are_shown_paused_and_killed(page, node):
+async def test_page_can_show_pause_resume_and_kill_a_process(page, node):
     process = await node.spawn(SPIN, args=[SCRIPT])
     status, state = await ask(page, "/state")
     (shown,) = state["processes"]
@@ -113,7 +113,7 @@ async def post(page, **fields):
     return await ask(page, "/act", method="POST", body=body, headers=[GIVEN, ("origin", page)])
 
 
-async def test_work_summary_counts_functions(page, client):
+async def test_failed_function_is_counted_in_the_work_summary(page, client):
     failed = FunctionOutcome(pack(Exited(1), None, begun=1), 2e9)
     await (await client.reached()).work.put("functions/ended/f", failed.content())
     assert [row["state"] for row in (await ask(page, "/work"))[1]["work"]] == ["1 failed"]
@@ -147,7 +147,9 @@ async def test_operator_can_cancel_retry_and_remove_a_job_of_another_account(pag
     assert (await ask(page, "/overview"))[1]["problems"] == []
 
 
-async def test_job_images_and_files_need_a_signed_url_and_are_served_sandboxed(page, client):
+async def test_output_files_of_a_job_are_served_only_at_a_signed_url_and_with_restrictive_headers(
+    page, client
+):
     result = pack(Exited(0), None, begun=1, display=[{"text/html": SCRIPT}], files={'é"\r\n.exe': b"MZ"})
     work = (await client.reached()).work
     await work.put("q/done/a", result)
@@ -161,7 +163,7 @@ async def test_job_images_and_files_need_a_signed_url_and_are_served_sandboxed(p
     assert (await get(page, view["files"][0]["url"])).status == 404
 
 
-async def test_approvals_only_page_accepts_answers_and_rejects_other_actions(
+async def test_page_restricted_to_approvals_accepts_answers_and_rejects_other_actions(
     client, node, tmp_path, monkeypatch
 ):
     monkeypatch.setenv("WW_RUNTIME", str(tmp_path / "programs"))
@@ -237,7 +239,9 @@ async def test_approval_requests_and_leashes_work_without_a_cluster(tmp_path, mo
     ],
     ids=["no token", "another token", "no origin", "another page"],
 )
-async def test_change_without_token_or_origin_is_rejected(page, node, headers, status):
+async def test_action_is_rejected_unless_the_request_has_the_right_token_and_origin(
+    page, node, headers, status
+):
     process = await node.spawn(SPIN)
     body = json.dumps({"what": "kill", "process": str(process.pid)}).encode()
     found, content = await ask(page, "/act", method="POST", body=body, headers=headers)
@@ -271,7 +275,9 @@ async def test_static_files_have_a_content_security_policy(page):
 
 @pytest.mark.slow
 @NEEDS_BROWSER
-async def test_browser_shows_arguments_as_text_and_kills_after_confirmation(page, node, client, tmp_path):
+async def test_browser_shows_process_arguments_as_plain_text_and_kills_a_process_after_confirmation(
+    page, node, client, tmp_path
+):
     process = await node.spawn(SPIN, args=[SCRIPT])
     async with opened(f"{page}/#expired", tmp_path / "browser") as browser:
         await browser.shows("open the address that `ww ui` printed")

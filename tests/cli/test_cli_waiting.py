@@ -38,7 +38,7 @@ def test_long_wait_reports_its_start_and_end_once(shown, monkeypatch):
     assert shown == ["compiling", "done in 0 s"]
 
 
-def test_failed_wait_raises_without_reporting_completion(shown, monkeypatch):
+def test_wait_indicator_does_not_report_completion_if_the_operation_fails(shown, monkeypatch):
     monkeypatch.setattr(module, "LONG_WAIT_SECONDS", 0.0)
     told = threading.Event()
     monkeypatch.setattr(module, "note", lambda line: (shown.append(line), told.set()))
@@ -54,7 +54,7 @@ def test_failed_wait_raises_without_reporting_completion(shown, monkeypatch):
     assert shown == ["compiling"]
 
 
-def test_terminal_shows_a_clock_and_clears_it_afterwards(shown, monkeypatch):
+def test_wait_indicator_shows_the_elapsed_time_on_a_terminal_and_then_clears_it(shown, monkeypatch):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)
@@ -70,7 +70,7 @@ def test_terminal_shows_a_clock_and_clears_it_afterwards(shown, monkeypatch):
 
 
 @pytest.mark.parametrize(("part", "words"), [(None, "0 s"), (0.504, "0 s, about 50 %")])
-def test_clock_includes_progress(shown, monkeypatch, part, words):
+def test_wait_indicator_shows_the_progress_next_to_the_elapsed_time(shown, monkeypatch, part, words):
     clock, ran = [], threading.Event()
     monkeypatch.setattr(module, "is_rich", lambda _stream: True)
     monkeypatch.setattr(module, "TICK_SECONDS", 0.001)

@@ -45,7 +45,7 @@ def python(fleet, program, cap=WAIT_SECONDS):
 
 @pytest.mark.timeout(4 * WAIT_SECONDS)
 @pytest.mark.slow
-def test_work_commands_list_show_and_remove_jobs(fleet):
+def test_jobs_can_be_listed_inspected_and_removed_from_the_command_line(fleet):
     fleet.start("--data", str(fleet.folder / "kept"))
     python(fleet, FILL.format(source="print('seen', item)\n1 / item", tries=1, items={"good": 1, "bad": 0}))
     assert sorted(python(fleet, READ)) == ["bad None", "good 1.0"]

@@ -83,7 +83,7 @@ async def test_check_that_lacks_a_grant_names_the_missing_grant(tmp_path, monkey
     assert "'view'" in outcomes["node versions"][1]
 
 
-async def test_leaderless_store_is_reported_once_after_the_problem_that_caused_it(health):
+async def test_missing_store_leader_is_reported_once_and_is_listed_after_its_cause(health):
     peer, leaderless = health.fleet.rows[0].peer, "the store has no leader: advice"
     voter = {"peer": peer, "member": "1", "role": "voter", "reachable": True}
     found = health.store_problems(Status("s", [voter], [leaderless, f"{peer}: disk full"]))
@@ -92,7 +92,7 @@ async def test_leaderless_store_is_reported_once_after_the_problem_that_caused_i
     assert (outage["title"].endswith("lost its quorum"), leaderless in outage["detail"]) == (True, True)
 
 
-async def test_overview_names_the_members_that_have_left(health, monkeypatch):
+async def test_overview_lists_the_store_members_that_have_left_the_cluster(health, monkeypatch):
     async def store():
         return Status("s", [{"peer": "", "member": "2a", "role": "voter", "reachable": False}], [])
 
@@ -101,7 +101,9 @@ async def test_overview_names_the_members_that_have_left(health, monkeypatch):
     assert (await health.overview())["lost"] == ["2a"]
 
 
-async def test_failed_replica_reports_lost_quorum_without_suggesting_recovery(tmp_path, monkeypatch):
+async def test_store_with_a_failed_replica_reports_no_leader_and_does_not_suggest_recovery(
+    tmp_path, monkeypatch
+):
     async with tenant_cluster(tmp_path, ada='grant = "all"') as cluster:
         await cluster.nodes[0].store.put("key", "value")
         store = cluster.nodes[0].features.kv.store

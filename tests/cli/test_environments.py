@@ -186,7 +186,7 @@ def test_pid_1_of_a_container_exits_on_sigterm(tmp_path):
         outer.wait(60)
 
 
-def test_interrupted_process_group_kills_all_descendants(tmp_path):
+def test_keyboard_interrupt_kills_every_process_in_the_process_group(tmp_path):
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
     with contextlib.suppress(KeyboardInterrupt), process_group(["sh", "-c", f"sleep 100 >{fifo} & wait"]):
@@ -220,7 +220,7 @@ def refuse(number):
     return refuse
 
 
-def test_secret_files_are_written_without_hard_link_support(tmp_path, monkeypatch):
+def test_secret_file_can_be_written_on_a_file_system_without_hard_links(tmp_path, monkeypatch):
     monkeypatch.setattr(os, "link", refuse(errno.EPERM))
     path = tmp_path / "secret"
     assert write_private(path, b"one", replace=False)

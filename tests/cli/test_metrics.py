@@ -39,13 +39,13 @@ async def url(node, tmp_path):
         yield f"http://127.0.0.1:{server.port}"
 
 
-async def test_scrape_does_not_create_a_store(url, node):
+async def test_reading_the_metrics_does_not_create_a_store(url, node):
     samples = await scrape(url)
     assert (samples['wetware_cluster_jobs{state="failed"}'], samples["wetware_collector_failures"]) == (0, 0)
     assert node.features.kv.store.own.engine is None
 
 
-async def test_metrics_count_process_exits_store_writes_and_blobs(url, node):
+async def test_exits_of_processes_and_use_of_the_store_and_of_blobs_appear_in_the_metrics(url, node):
     await (await node.spawn(HELLO, stdout="null")).wait()
     spinning = await node.spawn(SPIN)
     spinning.kill()
@@ -77,7 +77,7 @@ async def test_failing_extension_does_not_hide_the_metrics_of_other_extensions(u
     assert (samples["wetware_collector_failures"], samples['wetware_orders_total{state="paid"}']) == (1, 4)
 
 
-async def test_alert_rules_dashboard_and_docs_match_the_exported_metrics(url, node):
+async def test_exported_metrics_match_those_in_the_alert_rules_the_dashboard_and_the_docs(url, node):
     await (await node.jobs("private-name")).add(["private-key"])
     samples = await scrape(url)
     assert "private" not in "".join(samples)

@@ -34,7 +34,7 @@ def test_long_transfer_shows_percentage_and_rate(shown):
     assert lines == ["sending data: 33 % of 9 MiB, 2 MiB/s", "sending data: 100 % of 9 MiB, 4 MiB/s", ""]
 
 
-def test_no_progress_for_a_short_transfer_or_without_a_terminal(shown, monkeypatch):
+def test_progress_is_not_shown_for_a_short_transfer_or_without_a_terminal(shown, monkeypatch):
     lines, clock = shown
     with Progress("sending data") as told:
         clock[0] += 0.1

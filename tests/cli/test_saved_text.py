@@ -100,7 +100,7 @@ def test_policy_is_read_in_any_text_encoding(save, tmp_path):
         ("[login]\npolicy = allow # “so”", "Invalid value (at line 2, column 10)"),
     ],
 )
-def test_word_processor_characters_in_a_policy_are_named_in_the_error(text, cause, tmp_path):
+def test_error_identifies_typographic_characters_in_a_policy_file(text, cause, tmp_path):
     (tmp_path / "policy.toml").write_text(text)
     with pytest.raises(CommandError, match=re.escape(cause)):
         PolicyFile(tmp_path / "policy.toml").load()

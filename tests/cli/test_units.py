@@ -79,7 +79,7 @@ def test_huge_duration_is_rejected():
 
 
 @given(st.integers(0, 2**62))
-def test_size_round_trips_within_rounding(size):
+def test_parsing_a_formatted_size_gives_approximately_the_original_size(size):
     assert parse_size(format_size(size)) == pytest.approx(size, rel=0.05)
 
 

@@ -48,7 +48,7 @@ async def test_process_restarts_on_another_node_when_its_node_is_killed(tmp_path
             assert (await second.info()).state in ("waiting", "running", "runnable")
 
 
-async def test_graceful_node_exit_reports_shutdown(tmp_path):
+async def test_process_ends_with_the_reason_shutdown_when_its_node_stops_gracefully(tmp_path):
     async with started(tmp_path, "role=entry", "role=leaver") as (nodes, client):
         seen = Seen(RemoteNode(client.session))
         far = await seen.at(nodes[1].peer)
@@ -96,7 +96,7 @@ class Ran:
         self.node, self.reason = node, None
 
 
-async def test_spawn_falls_back_when_a_node_is_unreachable():
+async def test_spawn_tries_another_node_when_one_is_unreachable():
     nodes = Nodes(a=BrokenError("asleep"), b=None, c=None)
     roaming = Roaming(nodes, b"")
     assert (await roaming()).node.peer == "b"
@@ -113,13 +113,13 @@ async def test_spawn_falls_back_when_a_node_is_unreachable():
     assert (await roaming()).node.peer == "a"  # the one that failed longest ago
 
 
-async def test_sequential_starts_are_spread_evenly():
+async def test_processes_started_one_after_another_are_spread_evenly_over_the_nodes():
     nodes = Nodes(a=None, b=None, c=None)
     many = [await Roaming(nodes, b"")() for _ in range(7)]
     assert sorted(Counter(process.node.peer for process in many).values()) == [2, 2, 3]
 
 
-async def test_simultaneous_starts_are_spread():
+async def test_processes_started_at_the_same_time_are_spread_evenly_over_the_nodes():
     """Many processes start at once after a node is lost. Failed starts do not count as placements."""
     nodes = Nodes(a=None, b=None, c=None, d=BrokenError("asleep"))
     many = await asyncio.gather(*[Roaming(nodes, b"")() for _ in range(9)])

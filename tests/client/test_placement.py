@@ -37,7 +37,7 @@ def test_conditions_select_matching_nodes():
     assert names(matching(NODES, ["peer=12D3KooWb"])) == ["bert"]
 
 
-def test_no_matching_node_raises():
+def test_placement_raises_an_error_if_no_node_matches():
     with pytest.raises(NoNodeError, match="none of the 2 remaining candidates has disk=small"):
         matching(NODES, ["gpu=yes", "disk=small"])
     with pytest.raises(NoNodeError):
@@ -60,7 +60,7 @@ def test_node_is_selected_by_a_unique_peer_id_suffix():
         here([Candidate("xx1"), Candidate("yy1")], "1")
 
 
-def test_least_loaded_choice_counts_pending_placements():
+def test_choice_of_the_least_loaded_node_takes_pending_placements_into_account():
     assert least_loaded(NODES).host == "carl"
     assert least_loaded(NODES, {"12D3KooWc": 1}).host == "bert"
 
@@ -88,7 +88,7 @@ def test_placement_is_deterministic():
     assert [node.peer for node in spread(same, 4)] == ["a", "b", "c", "a"]
 
 
-def test_spread_counts_earlier_placements():
+def test_spreading_processes_takes_earlier_placements_into_account():
     assert names(spread(NODES, 4)) == ["carl", "bert", "anna", "carl"]
     assert names(spread(NODES, 3, {"12D3KooWc": 5, "12D3KooWb": 1})) == ["anna", "bert", "anna"]
     assert spread(NODES, 0) == []
@@ -97,7 +97,7 @@ def test_spread_counts_earlier_placements():
 
 
 @given(st.integers(1, 9), st.integers(0, 50), st.lists(st.integers(0, 8), max_size=9))
-def test_spread_is_even(count, things, loads):
+def test_spreading_gives_each_node_nearly_the_same_number_of_processes(count, things, loads):
     nodes = [Candidate(f"n{number}", meta=(f"ww.load={load}",)) for number, load in enumerate(loads)]
     nodes += [Candidate(f"m{number}") for number in range(count)]
     chosen = Counter(node.peer for node in spread(nodes, things))

@@ -73,7 +73,7 @@ async def test_connect_honors_ww_environment_variables(tmp_path, monkeypatch):
             await connect().__aenter__()
 
 
-async def test_in_flight_call_raises_outcome_unknown(tmp_path):
+async def test_pending_call_raises_outcome_unknown_error_when_its_node_is_lost(tmp_path):
     async with several(tmp_path, 1) as cluster:
         node = await cluster.client.reached()
         cid = (await node.spawn(SLEEP)).cid
@@ -173,7 +173,7 @@ async def test_failover_without_another_node_raises_unreachable(tmp_path):
                 await bound.nodes()
 
 
-async def test_process_name_requires_the_full_peer_id(tmp_path):
+async def test_looking_up_a_process_by_name_requires_the_full_peer_id_of_its_node(tmp_path):
     async with asyncio.timeout(WAIT_SECONDS), started(tmp_path, "n=0") as (_, client):
         for name in ("x@y", "7", "7@k3fWq9"):
             with pytest.raises(LocalError):

@@ -78,7 +78,7 @@ async def test_spawn_under_an_ended_parent_fails(there, here):
     assert here.ps() == []
 
 
-async def test_numbered_option_prepends_pid_ppid_and_cid_to_the_arguments(there, c_program):
+async def test_spawning_with_numbered_set_puts_the_pid_ppid_and_cid_before_the_arguments(there, c_program):
     """The name is only for display, and is not passed as an argument."""
     program = c_program("env_args").read_bytes()
     process = await there.spawn(program, name="crawler", args=["a"], numbered=True, stdout="pipe")
@@ -104,7 +104,9 @@ async def test_remote_process_can_be_isolated(there, here):
         await there.spawn(SLEEP, isolation="yes")
 
 
-async def test_isolation_on_an_older_node_is_refused(there, here, monkeypatch):
+async def test_spawning_an_isolated_process_fails_if_the_node_is_too_old_to_isolate_it(
+    there, here, monkeypatch
+):
     """An older node does not understand the isolation request."""
     spawn = ExecutorFacade.spawn
 
@@ -299,7 +301,7 @@ async def test_cancelled_spawn_leaves_no_process(there, here, detached):
     await until(lambda: [row.pid for row in here.ps()] == [running.pid])
 
 
-async def test_concurrent_waiters_share_one_monitor(cluster, there, here):
+async def test_concurrent_waits_for_one_remote_process_use_a_single_monitor_on_the_node(cluster, there, here):
     process = await there.spawn(SLEEP)
     waits = [asyncio.ensure_future(process.wait()) for _ in range(50)]
     monitors = [asyncio.ensure_future(process.monitor()) for _ in range(50)]
@@ -323,7 +325,7 @@ async def test_cancelled_monitor_is_removed_from_the_node(there, here):
     await until(lambda: not entry.monitors)
 
 
-async def test_lost_node_ends_waits_with_node_lost(cluster):
+async def test_waiting_for_a_process_reports_a_lost_node_when_the_connection_is_cut(cluster):
     client = await cluster.client()
     process = await client.node.spawn(SLEEP, stdout="capture")
     monitor, wait = asyncio.ensure_future(process.monitor()), asyncio.ensure_future(process.wait())
@@ -361,7 +363,7 @@ async def test_spawn_waits_for_a_slow_compilation(there, here, monkeypatch, firs
     assert asked.is_set()
 
 
-async def test_quick_run_returns_its_result_in_the_spawn_response(there, here, monkeypatch):
+async def test_result_of_a_short_program_is_returned_in_the_response_to_spawn(there, here, monkeypatch):
     monkeypatch.setattr(executor_capability, "SHORT_RUN_SECONDS", WAIT_SECONDS)
     ended = await there.spawn_run(EXIT_7, stdout="pipe")
     assert (ended.info.reason, ended.output, ended.errors) == (Exited(7), b"", b"")
@@ -399,7 +401,7 @@ async def test_unresponsive_node_times_out(there):
 
 
 # --- no orphaned processes ---
-async def test_lost_client_kills_all_but_detached_processes(cluster, here):
+async def test_processes_of_a_disconnected_client_are_killed_unless_they_are_detached(cluster, here):
     client = await cluster.client()
     kept = [await client.node.spawn(SLEEP) for _ in range(3)]
     forgotten = (await client.node.spawn(SLEEP)).pid
@@ -451,7 +453,7 @@ async def test_process_keeps_running_when_a_session_that_only_looked_it_up_ends(
     assert [row.pid for row in here.ps()] == [stranger.pid]
 
 
-async def test_narrowed_executor_sees_only_its_own_processes(cluster, here, there):
+async def test_narrowed_executor_sees_only_the_processes_that_were_spawned_through_it(cluster, here, there):
     stranger = await there.spawn(SLEEP)
     narrowed = (await there.executor.narrowed()).executor
     session = Session.new(exec=narrowed)
@@ -466,7 +468,7 @@ async def test_narrowed_executor_sees_only_its_own_processes(cluster, here, ther
         await mine.capability.link_local(other=stranger.pid)
 
 
-async def test_account_limits_cap_process_limits(cluster, here):
+async def test_limits_of_a_process_cannot_exceed_those_of_its_account(cluster, here):
     cluster.members[0].limits = AccountLimits(memory=1 << 20, children=3, deadline=600, cpu=60.5, output=5000)
     client = (await cluster.client()).node
     most = Limits(memory=1 << 20, children=3, deadline=600, cpu=60.5, output=5000)
@@ -536,7 +538,7 @@ async def test_revocation_kills_detached_processes(cluster, here):
     assert await below.monitor() == Killed(process.pid)
 
 
-async def test_revocation_kills_only_the_processes_of_that_account(cluster, here):
+async def test_revoking_an_account_kills_only_the_processes_of_that_account(cluster, here):
     client = await cluster.client()
     process = await client.node.spawn(SLEEP)
     inner = type(client.node)(Session.new(exec=(await client.node.executor.narrowed()).executor))

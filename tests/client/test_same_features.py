@@ -27,7 +27,7 @@ async def test_every_kind_of_node_offers_the_work_and_data_apis(tmp_path):
             assert (await node.pool().run(EXIT_7)).exit_code == 7
 
 
-async def test_client_and_remote_node_errors_name_the_missing_grant(tmp_path):
+async def test_using_a_feature_without_its_grant_raises_an_error_that_names_the_grant(tmp_path):
     async with tenant_cluster(tmp_path, ada='grant = ["view"]') as cluster:
         ada = await cluster.login("ada")
         for node in (ada.client, ada.node):

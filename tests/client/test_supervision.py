@@ -164,7 +164,7 @@ def calls(work):
 
 
 @pytest.mark.parametrize("strategy", ["one-for-one", "one-for-all", "rest-for-one"])
-def test_cost_is_linear_in_the_number_of_children(strategy):
+def test_cost_of_supervision_grows_linearly_with_the_number_of_children(strategy):
     """Starting and stopping ten times as many children takes about ten times as many calls."""
 
     def life(number):

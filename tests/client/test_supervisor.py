@@ -29,7 +29,7 @@ async def running(supervisor, name, but=None):
     return supervisor.running[name]
 
 
-async def test_killed_child_is_restarted_alone(node):
+async def test_killed_child_is_restarted_without_restarting_its_sibling(node):
     async with Supervisor([sleeper(node, "a"), sleeper(node, "b")]) as supervisor:
         await supervisor.ready()
         a, b = supervisor.running["a"], supervisor.running["b"]
@@ -53,7 +53,7 @@ async def test_rest_for_one_strategy_restarts_the_failed_child_and_all_later_chi
         assert await c.monitor() == Killed()
 
 
-async def test_exit_stops_children_in_reverse_order(node):
+async def test_leaving_the_supervisor_block_stops_the_children_in_reverse_order(node):
     stopped = []
     children = [sleeper(node, name) for name in "abc"]
 
@@ -72,7 +72,7 @@ async def test_exit_stops_children_in_reverse_order(node):
     assert node.ps() == []
 
 
-async def test_exit_before_children_start_leaves_no_process(node):
+async def test_leaving_the_supervisor_block_before_the_children_start_leaves_no_process(node):
     async with Supervisor([sleeper(node, "a")]):
         pass
     assert node.ps() == []
@@ -102,7 +102,7 @@ async def test_supervisor_gives_up_when_the_restart_limit_is_exceeded(node):
         assert node.ps() == []
 
 
-async def test_wait_returns_when_no_child_needs_a_restart(node):
+async def test_waiting_for_the_supervisor_ends_when_no_child_needs_a_restart(node):
     once = [Child("done", lambda: node.spawn(b'(module (func (export "_start")))'), restart="transient")]
     once.append(Child("failed", lambda: node.spawn(EXIT_7), restart="temporary"))
     async with Supervisor(once) as supervisor:
@@ -127,7 +127,7 @@ async def test_failed_starts_are_reported_and_retried(node):
     assert len(tries) == 4
 
 
-async def test_slow_starting_child_is_stopped_once_it_runs(node):
+async def test_child_that_is_still_starting_at_shutdown_is_stopped_as_soon_as_it_runs(node):
     gate = asyncio.Event()
 
     async def slow():
@@ -139,7 +139,7 @@ async def test_slow_starting_child_is_stopped_once_it_runs(node):
     assert node.ps() == []
 
 
-async def test_duplicate_names_and_misuse_raise_local_error(node):
+async def test_supervisor_raises_local_error_for_duplicate_child_names_or_incorrect_use(node):
     with pytest.raises(LocalError, match="same name"):
         Supervisor([sleeper(node, "a"), sleeper(node, "a")])
     supervisor = Supervisor([])
@@ -187,7 +187,7 @@ async def test_child_on_a_lost_node_restarts_elsewhere():
 
 
 # --- ready ---
-async def test_ready_waits_for_all_children(node):
+async def test_supervisor_is_ready_only_when_all_children_have_started(node):
     gate, tries = asyncio.Event(), []
 
     async def late():
@@ -225,7 +225,7 @@ async def test_programming_error_in_a_start_function_is_raised(node):
                 await supervisor.ready()
 
 
-async def test_ready_raises_when_the_supervisor_gives_up(node):
+async def test_waiting_for_readiness_raises_an_error_when_the_supervisor_gives_up(node):
     async def broken():
         raise BrokenError("nobody is there")
 

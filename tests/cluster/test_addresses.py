@@ -15,7 +15,7 @@ from wetware.errors import LocalError
         ("dns:53", Address("dns", 53)),
     ],
 )
-def test_address_parses_and_formats(text, address):
+def test_address_is_parsed_and_can_be_parsed_again_after_formatting(text, address):
     assert parse_address(text) == address
     assert parse_address(str(address)) == address
 

@@ -166,7 +166,7 @@ def test_forged_entries_are_dropped_and_counted():
     assert incoming.message == News(((good, 0.0),), (death,))
 
 
-def test_known_heartbeats_skip_signature_checks(monkeypatch):
+def test_signatures_are_not_checked_for_heartbeats_that_are_already_known(monkeypatch):
     """A flood of known heartbeats costs no signature checks."""
     made = core()
     old = VOICES[OTHER.peer].beat(1, 1, 10_000)

@@ -102,7 +102,7 @@ def naive_query(beats, selector, constraints, reverse):
         max_size=40,
     )
 )
-def test_table_matches_the_naive_model(steps):
+def test_routing_table_behaves_like_a_simple_reference_model(steps):
     table, naive, now = Table(max_records=4), NaiveTable(4), 0.0
     kept = []
     for step in steps:

@@ -222,7 +222,7 @@ def test_long_overload_removes_no_member(seed):
     overload(seed, chance.randint(10, 50), chance.uniform(0.02, 0.08), 600)
 
 
-def test_slow_node_gets_extra_time_without_delaying_failure_detection():
+def test_slow_node_gets_longer_timeouts_while_other_failures_are_still_detected_quickly():
     """Only the slow node gets longer timeouts."""
     world = SimulatedCluster(8)
     peers = [world.start(number) for number in range(10)]
@@ -236,7 +236,7 @@ def test_slow_node_gets_extra_time_without_delaying_failure_detection():
     world.until(lambda: all(peers[5] not in world.sees(peer) for peer in others - {peers[3]}), 5)
 
 
-def test_graceful_leave_spreads_quickly():
+def test_all_members_learn_quickly_that_a_node_has_left_gracefully():
     world = SimulatedCluster(5)
     peers = [world.start(number) for number in range(12)]
     world.until(world.agree, 5)

@@ -17,7 +17,7 @@ USE = EnvelopePurpose("ww.test", b"\xde\xea")
 KEY = NodeKey(bytes(range(32)))
 
 
-def test_sealed_envelope_opens_with_signer_and_payload():
+def test_opening_a_sealed_envelope_returns_its_signer_and_its_payload():
     for payload in (b"", b"x", b"x" * 127, b"x" * 128, b"x" * MAX_PAYLOAD):
         assert open_envelope(seal(KEY, USE, payload), USE) == OpenedEnvelope(KEY.peer, payload)
 

@@ -54,7 +54,7 @@ def test_delayed_heartbeat_postpones_removal_but_the_node_stays_suspected():
     assert not detector.record_heartbeat(B, 5, 5)  # not watched
 
 
-def test_lost_connection_starts_suspicion():
+def test_node_can_be_suspected_before_its_timeout_and_is_then_declared_dead_sooner():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 10)
     assert detector.suspect(A, 10)
@@ -64,7 +64,7 @@ def test_lost_connection_starts_suspicion():
     assert detector.advance(11.5) == TimeoutResults(dead=(A,))
 
 
-def test_watch_and_unwatch_are_idempotent():
+def test_watching_a_node_twice_or_unwatching_an_unknown_node_changes_nothing():
     detector = Detector(2.5, 4.0)
     detector.watch(A, 0)
     detector.watch(A, 2)

@@ -52,7 +52,7 @@ def test_programs_run_on_three_nodes_through_one_entry_node(fleet):
         assert node.stop() == 0
 
 
-def test_demo_runs_and_cleans_up():
+def test_three_node_demo_runs_and_stops_all_its_nodes():
     """Runs the last step of `make.py demo`."""
     done = subprocess.run(
         [sys.executable, EXAMPLES / "cluster" / "three_nodes.py"],
@@ -68,7 +68,7 @@ def test_demo_runs_and_cleans_up():
     assert done.stdout.endswith("all three have ended in order\n")
 
 
-def test_pause_resume_top_kill_and_wait_work_remotely(fleet):
+def test_commands_can_control_a_process_on_another_node(fleet):
     one, other = fleet.start_many(2)
     name = fleet.ww("cluster", "run", "-d", "--on", other.short, SPIN, code=0).stdout.decode().strip()
     pid = name.partition("@")[0]
@@ -221,7 +221,7 @@ def test_program_stores_files_in_a_granted_volume(fleet, tmp_path, c_program):
 
 
 # --- node failures ---
-def test_node_death_ends_its_processes_as_lost(fleet):
+def test_processes_are_reported_as_lost_when_their_node_dies(fleet):
     """The node's processes are reported lost immediately; the other nodes later declare it dead."""
     one, other = fleet.start_many(2)
     running = fleet.command("cluster", "run", "--on", other.short, "--peer", one.address, SPIN)

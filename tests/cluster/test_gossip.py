@@ -95,7 +95,7 @@ def test_death_notice_about_a_live_node_is_refuted():
     assert [m.beats[0][0].version for _, m in sent(out, News)] == [(1, 5)]
 
 
-def test_death_notice_is_accepted_only_from_an_observer_or_the_node_itself():
+def test_death_notice_is_accepted_only_from_an_observer_of_the_node_or_from_the_departing_node():
     made = core(*range(1, 40))
     for by, counts in [(peer(39), False), (peer(99), False), (peer(3), True)]:
         out = made.receive(peer(3), News(obituaries=(Obituary(peer(2), 1, 5, by),), spread=True), 0.5)
@@ -150,7 +150,7 @@ def test_observer_forwards_an_outdated_death_notice_only_once():
     assert old not in [b for beats in passed_on for b, _ in beats]
 
 
-def test_duplicate_key_emits_a_superseded_event():
+def test_node_emits_a_superseded_event_when_another_node_uses_its_key():
     made = core(1)
     told = []
     for epoch in (5, 10, 20):
@@ -173,7 +173,7 @@ def test_lost_connection_triggers_probes_immediately():
     assert made.detector.suspects == frozenset()
 
 
-def test_probe_is_answered_or_relayed():
+def test_probe_is_answered_if_a_newer_heartbeat_is_known_and_is_relayed_otherwise():
     made = core(1, 2)
     # A probe about this node: a heartbeat goes to the sender and to the original requester.
     out = made.receive(peer(1), Probe(ME, (1, 1), peer(2)), 1.0)

@@ -66,7 +66,7 @@ def test_attacker_that_relays_the_hello_cannot_authenticate():
         open_reply(RING, "ww", MINE, ROGUE, reply)
 
 
-def test_reflected_message_is_rejected():
+def test_handshake_message_is_rejected_if_it_is_sent_back_to_its_sender():
     """One side's message cannot be sent back to it as the other side's."""
     with pytest.raises(HandshakeError):
         open_hello(RING, "ww", MINE, answered())

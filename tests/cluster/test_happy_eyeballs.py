@@ -46,7 +46,7 @@ async def test_next_address_is_tried_when_one_is_slow_or_fails():
     assert late == []
 
 
-async def test_simultaneous_connections_keep_only_the_winner():
+async def test_only_one_connection_is_kept_when_two_attempts_succeed_at_once():
     ways = [Way(name) for name in "ab"]
     late = []
     task = asyncio.ensure_future(race(ways, discard=late.append, failed=lambda error: None))
@@ -57,7 +57,7 @@ async def test_simultaneous_connections_keep_only_the_winner():
         assert {await task, *late} == {"a", "b"}
 
 
-async def test_race_returns_none_when_all_fail_or_there_are_no_addresses():
+async def test_connection_race_returns_none_if_no_attempt_succeeds():
     ways = [Way(name) for name in "ab"]
     failures = []
     for way in ways:

@@ -64,7 +64,7 @@ def test_peer_ids_match_known_vectors():
         assert peer.binary[:6].hex() == "002408011220"
 
 
-def test_peer_ids_sort_hash_and_pickle():
+def test_peer_ids_can_be_sorted_hashed_and_pickled():
     peers = sorted(ephemeral_key().peer for _ in range(50))
     assert [str(p) for p in peers] == sorted(str(p) for p in peers)
     assert all(str(p).startswith("12D3KooW") for p in peers)
@@ -128,7 +128,7 @@ def test_secret_key_is_hidden_from_repr_pickle_and_copy():
 
 
 @given(st.binary(max_size=60))
-def test_base58_round_trip(data):
+def test_base58_decoding_reverses_encoding(data):
     assert b58decode(b58encode(data)) == data
 
 
@@ -192,7 +192,7 @@ def test_invalid_key_file_is_rejected(tmp_path):
         private_directory(directory / "file")
 
 
-def test_concurrent_first_starts_share_one_key(tmp_path):
+def test_threads_that_create_the_key_file_at_the_same_time_all_get_the_same_key(tmp_path):
     path = tmp_path / "keys" / "node.pem"
     peers = []
     threads = [threading.Thread(target=lambda: peers.append(load_or_create_key(path).peer)) for _ in range(8)]

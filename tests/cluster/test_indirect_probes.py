@@ -22,7 +22,7 @@ def test_suspects_are_probed_again_after_the_interval():
     assert inquiries.due({B}, 3.0) == []
 
 
-def test_node_that_requested_a_probe_is_notified_once():
+def test_requester_of_an_indirect_probe_is_notified_only_once():
     inquiries = IndirectProbes(4)
     assert inquiries.wait(A, B, 2.0)
     assert inquiries.wait(A, C, 1.0)

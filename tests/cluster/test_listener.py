@@ -30,7 +30,7 @@ from wetware.errors import BrokenError
 ANNA, BERT = key(1), key(2)
 
 
-async def test_dial_and_accept_identify_both_ends():
+async def test_both_ends_of_a_new_connection_learn_the_identity_of_the_other():
     async with start_listener() as (_, address, came):
         mine = await dial(address, Tls(BERT), RING, "ww", instance=5, expected=ANNA.peer)
         theirs = await came_in(came)
@@ -46,7 +46,7 @@ async def test_dial_and_accept_identify_both_ends():
         theirs.transport.abort()
 
 
-async def test_concurrent_handshakes_identify_each_peer():
+async def test_listener_identifies_every_peer_when_many_connect_at_once():
     """The handshakes are queued behind a concurrency limit."""
     async with start_listener(max_handshakes=2) as (_, address, came):
         keys = [key(number) for number in range(10, 40)]
@@ -136,7 +136,7 @@ async def test_silent_connection_times_out(monkeypatch):
         assert listener.refused == 1
 
 
-async def test_dial_errors_name_the_cause():
+async def test_error_states_why_dialing_failed():
     tls = Tls(BERT)
     async with start_listener() as (_, address, _):
         with pytest.raises(
@@ -240,7 +240,7 @@ async def test_random_bytes_are_rejected():
         assert not listener._unauthenticated
 
 
-async def test_challenge_received_early_is_buffered():
+async def test_challenge_is_buffered_if_it_arrives_before_reading_starts():
     """Some event loops cannot start a transport with reading paused."""
     read = []
     transport = SimpleNamespace(pause_reading=lambda: read.append("paused"), resume_reading=lambda: None)

@@ -7,7 +7,7 @@ from wetware.cluster.core.load import LOAD_STEP, MAX_LOAD, coarse_load
 
 
 @given(st.lists(st.floats(-1, 1000), min_size=1))
-def test_published_load_is_quantized_with_hysteresis(loads):
+def test_published_load_is_rounded_and_changes_only_when_the_real_load_moves_by_a_full_step(loads):
     told = None
     for load in loads:
         before, told = told, coarse_load(load, told)

@@ -44,7 +44,7 @@ def test_only_repeated_lateness_counts_as_lag():
     assert play(LocalHealth(0.1, 1.0), [60.0, 60.0, 9.0]) == [0, MAX_LAG, MAX_LAG]
 
 
-def test_lag_decays_after_a_window_of_timely_ticks():
+def test_measured_lag_returns_to_zero_after_the_timer_has_been_punctual_for_a_full_window():
     """Late ticks that are more than a window apart do not count as lag."""
     lateness = LocalHealth(0.1, 1.0)
     assert play(lateness, [2.0, 2.0, 1.0])[-1] == 3

@@ -51,7 +51,7 @@ async def test_unexpected_peer_is_refused():
             await dial(address, Tls(BERT), RING, "ww", expected=ROGUE.peer)
 
 
-async def test_other_user_falls_back_to_tcp(monkeypatch):
+async def test_client_uses_tcp_if_another_user_owns_the_unix_socket(monkeypatch):
     """The TCP port works regardless of who owns the Unix socket."""
     async with start_listener() as (listener, address, came):
         monkeypatch.setattr(local_socket.os, "geteuid", lambda: os.getuid() + 1)
@@ -73,7 +73,7 @@ def _without_asking(address):
     return found
 
 
-async def test_socket_name_in_use_disables_only_the_unix_socket():
+async def test_unix_socket_is_not_used_if_its_name_is_already_taken():
     """The TCP port still works."""
     with socket.socket() as port, socket.socket(socket.AF_UNIX) as squatter:
         port.bind(("127.0.0.1", 0))

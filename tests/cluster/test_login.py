@@ -31,7 +31,7 @@ def begin(node=NODE, account=ACCOUNT, nonce=NONCE, now=0.0):
     return Login(channel(node, account), nonce, now)
 
 
-def test_signed_challenge_logs_in_the_account():
+def test_account_is_logged_in_after_it_signs_the_challenge():
     login = begin()
     signed = AccountSigner(ACCOUNT, channel(ACCOUNT, NODE)).sign(login.challenge)
     assert login.finish(signed, 1.0) == ACCOUNT.peer

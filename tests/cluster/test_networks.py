@@ -74,7 +74,7 @@ def test_cluster_splits_and_merges_with_a_network_partition(fleet, lan):
         assert {event["peer"] for event in node.told("left")} == {lone.peer}
 
 
-def test_unplugged_host_fails_its_remote_run(fleet, lan):
+def test_remote_run_fails_when_the_remote_host_is_cut_off_from_the_network(fleet, lan):
     (host, _), (far_host, far), *_ = lan
     runtime = str(fleet.folder / host.name)
     command = ("cluster", "run", "--on", far.short, str(SPIN))
@@ -117,7 +117,7 @@ def test_host_with_another_key_cannot_join(fleet, network, lan, tmp_path):
         assert len(node.told("joined")) == 3
 
 
-def test_nodes_started_before_the_network_form_a_cluster(fleet, network):
+def test_nodes_form_a_cluster_even_if_they_start_before_the_network_is_up(fleet, network):
     """This happens when nodes start at boot."""
     fleet.ww("cluster", "key", "create", code=0)
     hosts = network.add(2)

@@ -65,7 +65,7 @@ async def test_duplicate_connection_stays_open_if_the_peer_uses_it(place, monkey
     assert [found for _, found in connections(one)] == [late]
 
 
-async def test_undialable_node_is_reached_over_its_own_connection(place, monkeypatch):
+async def test_node_that_cannot_be_dialed_is_reached_over_the_connection_that_it_opened(place, monkeypatch):
     one, hidden = await place.start_nodes(2)
     mine = await session(hidden, one)
     monkeypatch.setattr(one.membership, "addresses", lambda peer: [Address("127.0.0.1", 1)])
@@ -159,7 +159,7 @@ async def test_connection_to_a_dead_node_is_closed(place):
         await found.view.lookup(selector={"all": None})
 
 
-async def test_restart_closes_connections_to_the_previous_incarnation(tmp_path, place, monkeypatch):
+async def test_old_connections_to_a_node_are_closed_when_it_restarts(tmp_path, place, monkeypatch):
     monkeypatch.setattr(
         "wetware.cluster.net.dialer.connect_locally", lambda address: None
     )  # which would reveal the restart

@@ -34,7 +34,7 @@ def test_account_is_matched_by_name_or_peer_id():
     assert [Policy.allow_all().has_name(who, str(ada)) for who in (ada, bob)] == [True, False]
 
 
-def test_only_mode_admits_no_accounts_beyond_those_listed():
+def test_login_policy_named_only_admits_just_the_listed_accounts():
     policy = Policy.parse(f"""
         [login]
         policy = "only"
@@ -50,7 +50,7 @@ def test_only_mode_admits_no_accounts_beyond_those_listed():
         policy.decide(C)
 
 
-def test_allow_mode_admits_every_account_that_is_not_denied():
+def test_login_policy_named_allow_admits_every_account_that_is_not_denied():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"
@@ -77,7 +77,7 @@ def test_default_is_to_deny_and_grant_nothing():
         Policy().decide(A)
 
 
-def test_deny_overrides_grants():
+def test_denied_account_cannot_log_in_even_if_it_has_grants():
     policy = Policy.parse(f'[login]\npolicy = "deny"\ngrant = "all"\n[accounts."{A}"]\ngrant = "all"')
     with pytest.raises(LoginDeniedError):
         policy.decide(A)
@@ -86,7 +86,7 @@ def test_deny_overrides_grants():
         policy.decide(A)
 
 
-def test_account_limits_override_login_limits_and_defaults():
+def test_limits_of_an_account_take_precedence_over_the_login_section_and_the_defaults():
     """An account's own limits take precedence over those of [login], and those over the defaults."""
     policy = Policy.parse(f"""
         [login]
@@ -106,7 +106,7 @@ def test_account_limits_override_login_limits_and_defaults():
     assert Policy.allow_all().decide(A).limits.processes is None
 
 
-def test_store_limits_are_parsed_per_prefix():
+def test_policy_can_set_a_store_limit_for_each_key_prefix():
     policy = Policy.parse(f"""
         [login]
         policy = "allow"

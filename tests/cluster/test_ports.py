@@ -46,7 +46,7 @@ async def test_unbindable_address_is_reported():
         await bind_pair(Address("no-such-name.invalid", 0))
 
 
-async def test_name_resolves_to_a_numeric_address():
+async def test_host_name_is_resolved_to_a_numeric_address():
     assert await resolve_address(Address("10.0.0.1", 5)) == Address("10.0.0.1", 5)
     found = await resolve_address(Address("localhost", 5))
     assert found.port == 5

@@ -62,7 +62,7 @@ def test_node_with_several_matches_is_returned_once(snapshot):
     assert run(snapshot, From(meta("")), Limit(2)) == [1, 3]
 
 
-def test_peers_are_compared_as_text(snapshot):
+def test_peer_ids_are_matched_by_their_text_form(snapshot):
     text = str(peer(2))
     assert run(snapshot, Match(Index("id", text))) == [2]
     assert run(snapshot, Match(Index("id", text[:-3], prefix=True))) == [
@@ -76,7 +76,7 @@ def test_peers_are_compared_as_text(snapshot):
     assert run(snapshot, Match(Index("id", "nobody"))) == []
 
 
-def test_server_index_supports_match_and_range(snapshot):
+def test_nodes_can_be_selected_by_a_server_id_or_by_a_range_of_server_ids(snapshot):
     number = (3 << 32).to_bytes(8, "big")
     assert run(snapshot, Match(Index("server", number))) == [3]
     assert run(snapshot, Match(Index("server", number[:4], prefix=True))) == [3]
@@ -105,13 +105,13 @@ def test_range_that_ends_past_the_last_entry_returns_the_remaining_entries(snaps
     assert run(snapshot, From(host("alpha")), To(host("")), reverse=True) == [3, 1, 5]
 
 
-def test_range_end_on_another_index_is_rejected(snapshot):
+def test_range_is_rejected_if_its_start_and_its_end_use_different_indexes(snapshot):
     for selector, end in [(All(), host("a")), (From(host("a")), meta("a=b")), (Match(host("a")), ident(1))]:
         with pytest.raises(LocalError, match="cannot end at"):
             query(snapshot, selector, [To(end)])
 
 
-def test_smallest_limit_applies_and_limits_are_reusable(snapshot):
+def test_query_with_several_limits_uses_the_smallest_one(snapshot):
     limit = Limit(2)
     assert run(snapshot, All(), limit) == [1, 2]
     # the Go implementation continues counting from the last query
@@ -124,7 +124,7 @@ def test_smallest_limit_applies_and_limits_are_reusable(snapshot):
             query(snapshot, All(), [Limit(wrong)])
 
 
-def test_reverse_inverts_the_order(snapshot):
+def test_reversed_query_returns_the_nodes_in_the_opposite_order(snapshot):
     assert run(snapshot, All(), reverse=True) == [5, 4, 3, 2, 1]
     assert run(snapshot, All(), Limit(2), reverse=True) == [5, 4]
     assert run(snapshot, Match(host("alpha")), reverse=True) == [3, 1]

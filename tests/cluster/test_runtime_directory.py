@@ -140,14 +140,14 @@ def test_deleted_directory_is_restored_with_the_same_key(directory):
     registration.close()
 
 
-def test_key_recreated_by_another_process_is_adopted(directory):
+def test_runtime_key_is_reloaded_after_another_process_recreates_it(directory):
     old = directory.key()
     (directory.path / "runtime.key").unlink()
     new = RuntimeDirectory(directory.path).key()
     assert directory.key() == new != old
 
 
-def test_path_is_independent_of_tmpdir_and_has_a_fallback(monkeypatch, tmp_path):
+def test_runtime_path_ignores_tmpdir_and_skips_an_unusable_directory(monkeypatch, tmp_path):
     """An unusable candidate directory is skipped."""
     monkeypatch.delenv("WW_RUNTIME", raising=False)
     monkeypatch.setenv("TMPDIR", str(tmp_path))

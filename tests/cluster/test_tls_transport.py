@@ -150,7 +150,7 @@ async def test_data_received_before_set_protocol_is_buffered():
     assert ear.heard == b"early"
 
 
-async def test_unread_data_pauses_reading():
+async def test_transport_stops_reading_while_too_much_data_is_undelivered():
     pair = Pair()
     assert await pair.agree() == [None, None]
     for _ in range(5):
@@ -164,7 +164,7 @@ async def test_unread_data_pauses_reading():
     assert pair.wires[1].reads
 
 
-async def test_paused_reading_delays_data_until_resumed():
+async def test_no_data_is_delivered_while_reading_is_paused():
     pair, _, other = await met()
     pair.ends[1].pause_reading()
     pair.ends[0].write(b"later")

@@ -68,7 +68,7 @@ async def test_iter_returns_matching_records_in_order(world):
     assert await servers(view, {"match": {"peer": str(peer(5))}}) == [5]
 
 
-async def test_iter_applies_constraints(world):
+async def test_iterating_over_a_view_respects_the_limit_and_the_end_of_the_range(world):
     _, view = world
     assert await servers(view, constraints=[{"limit": 2}]) == [1, 2]
     assert await servers(view, constraints=[{"to": {"peer": str(peer(3))}}]) == [1, 2, 3]
@@ -127,7 +127,7 @@ async def test_invalid_query_fails_without_sending_records(world):
     assert handler.records == []
 
 
-async def test_failing_handler_fails_the_call(world):
+async def test_iterating_over_a_view_fails_if_the_handler_raises_an_error(world):
     _, view = world
 
     class Failing(Collect):

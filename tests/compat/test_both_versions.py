@@ -55,7 +55,7 @@ WAYS = [(user, at) for user in ("before", "today") for at in ("before", "today")
 
 
 @pytest.mark.parametrize(("user", "at"), WAYS)
-def test_a_program_runs_on_either_node(cluster, user, at):
+def test_program_runs_on_both_an_old_and_a_new_node(cluster, user, at):
     users, nodes = cluster
     for entry in nodes.values():
         words = ["cluster", "run", "--peer", entry.address, "--on", at, HELLO]
@@ -111,7 +111,7 @@ def test_json_output_keeps_all_earlier_keys(cluster, tmp_path):
 
 
 @pytest.mark.parametrize("user", ["before", "today"])
-def test_links_and_topics_work_across_versions(trees, cluster, user):
+def test_process_links_and_pubsub_topics_work_between_old_and_new_nodes(trees, cluster, user):
     users, nodes = cluster
     addresses = [node.address for node in nodes.values()]
     done = subprocess.run(

@@ -226,7 +226,7 @@ def test_exit_reasons_keep_their_codes_and_json(today, before):
         assert was["json"].items() <= now["json"].items()
 
 
-def test_schemas_keep_ids_names_and_offsets(today, before):
+def test_ids_names_and_offsets_in_the_schemas_are_unchanged_since_earlier_versions(today, before):
     lost = []
     for number, was in before["schemas"].items():
         now = today["schemas"].get(number)

@@ -50,7 +50,7 @@ def name_server(name, arrivals):
 
 @pytest.mark.parametrize("version", WORK_FORMATS)
 @pytest.mark.parametrize(("entry", "keeper"), [("old", "new"), ("new", "old")])
-async def test_both_versions_run_jobs_and_resume_each_others_functions(version, entry, keeper, tmp_path):
+async def test_old_and_new_nodes_share_jobs_and_suspended_functions(version, entry, keeper, tmp_path):
     """Work is submitted through `entry`; `keeper` holds the store, and finishes what it can resume."""
     envs = {"old": environment(checkout_or_skip(version), tmp_path), "new": environment(ROOT, tmp_path)}
     arrivals = {path: {name: threading.Event() for name in envs} for path in ("/jobs", "/functions")}

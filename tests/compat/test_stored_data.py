@@ -151,7 +151,7 @@ def test_node_starts_from_an_old_data_directory(stored, expected):
     assert (stored / "home" / "account.key").read_bytes() == account
 
 
-async def test_old_store_keeps_items_versions_and_events(stored, expected):
+async def test_store_written_by_an_earlier_version_keeps_its_items_and_their_history(stored, expected):
     """This includes events from before the snapshot. New leases get new numbers."""
     if "store" not in expected["node"]:
         pytest.skip("the earlier version has no store")

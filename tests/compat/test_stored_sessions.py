@@ -28,7 +28,7 @@ def written(request):
     return request.param
 
 
-def test_old_session_has_the_same_description(written):
+def test_session_saved_by_an_earlier_version_is_decoded_and_encoded_without_change(written):
     expected = json.loads((written / "expected.json").read_text())
     sizes = expected["sizes"]
     content, files = ((written / name).read_bytes() for name in ("session.json", "files"))

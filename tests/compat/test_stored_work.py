@@ -56,7 +56,7 @@ async def opened(folder):
         yield client
 
 
-async def test_stored_jobs_run_with_their_secret_and_schedules_fire(written, expected, tmp_path):
+async def test_jobs_and_schedules_stored_by_an_earlier_version_still_run(written, expected, tmp_path):
     restore(written, tmp_path)
     async with opened(tmp_path) as client:
         assert await client.secrets.names() == ["mail"]

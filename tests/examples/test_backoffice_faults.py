@@ -127,7 +127,7 @@ async def visit(page, name, *texts):
         await page.pictures(Path(folder), name)
 
 
-async def test_five_injected_faults_fire_alerts_that_link_to_their_causes(cluster):
+async def test_each_of_five_injected_faults_raises_an_alert_that_links_to_its_cause(cluster):
     anna, _, chen = cluster.nodes
     before = await scrape_when(anna, lambda found: found.get("wetware_store_voters_reachable") == 3)
     runtime = RuntimeDirectory(cluster.folder / "run")

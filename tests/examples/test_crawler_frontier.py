@@ -100,7 +100,7 @@ def within(links, depth):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_crawled_pages_are_independent_of_fetch_order(seed):
+def test_same_pages_are_crawled_regardless_of_the_order_of_fetching(seed):
     """Exactly the pages within the depth limit are fetched."""
     choose = random.Random(seed)
     links, depth = web(choose), 4

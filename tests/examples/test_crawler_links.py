@@ -45,14 +45,14 @@ def test_urls_are_canonicalized(written, form):
     assert canonical(written) == form
 
 
-async def test_only_real_in_scope_links_are_extracted():
+async def test_links_in_comments_in_scripts_or_to_other_sites_are_not_extracted():
     text = """<base href="/z/"><a href='b'>1</a><!-- <a href="/no"> --><A HREF=/c#d>2</A><a name=e>
     <script>"<a href='/no'>"</script><area href=" //b.test "><a href="mailto:x@a.test"><a href="http://elsewhere/">
     <a href="/c">again</a><a href="http://"><a href="/x/y.html">this page</a>"""
     assert await links(text) == ["http://a.test/z/b", "http://a.test/c", "http://b.test/"]
 
 
-async def test_links_are_bounded():
+async def test_number_of_links_extracted_from_a_page_is_limited():
     assert len(await links("".join(f"<a href={n}>" for n in range(MAX_LINKS + 9)))) == MAX_LINKS
 
 
@@ -192,6 +192,6 @@ def test_robots_rules_and_status_codes_are_honored():
 @pytest.mark.parametrize(
     "reference", ["", " ", "#a", "?b", "c", "../c/d", "/c", "//b.test", "http://b.test/?", ";p"]
 )
-def test_cached_reference_resolution_matches_urljoin(base, reference):
+def test_cached_resolution_of_relative_links_agrees_with_urljoin(base, reference):
     """Pages in one folder share cached results."""
     assert resolve(base, reference) == canonical(urljoin(base, reference.strip()))

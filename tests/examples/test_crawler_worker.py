@@ -62,7 +62,7 @@ async def test_all_pages_are_fetched_once_within_the_concurrency_limit():
     assert 10 <= web.most <= CONCURRENCY
 
 
-async def test_worker_stays_on_a_host_to_reuse_connections():
+async def test_worker_fetches_pages_of_one_host_together_so_that_connections_are_reused():
     web = Web(a=[Response(200, LINKS, HTML)])
     await crawl(web)
     pool, opened = OrderedDict(), 0

@@ -28,7 +28,7 @@ async def test_pipeline_example_prints_its_counts():
     assert output.decode().splitlines() == ["one 40", "text 20", "number 20"]
 
 
-async def test_shop_example_serves_orders_and_limits_its_plugin():
+async def test_shop_example_accepts_orders_until_its_plugin_reaches_a_limit():
     shop = await example("plugins/shop.py", str(EXAMPLES / "plugins" / "greeter"))
     try:
         while not (found := re.search(r"is at (http\S+)", (await shop.stdout.readline()).decode())):

@@ -45,7 +45,7 @@ async def url(program):
         yield process.site.address
 
 
-async def test_example_serves_json_uploads_streams_and_errors(url):
+async def test_example_server_gives_the_expected_response_on_each_route(url):
     said = json.loads((await get(url, "/hello?name=ada")).body)
     assert said == {"hello": "ada", "request": 1, "greeting": "hi"}
     assert (await get(url, "/upload", method="POST", body=b"x" * 500_000)).body == b'{"bytes":500000}'
@@ -56,6 +56,6 @@ async def test_example_serves_json_uploads_streams_and_errors(url):
 
 @pytest.mark.slow
 @NEEDS_BROWSER
-async def test_example_page_uses_json_a_stream_and_a_websocket_in_a_browser(url, tmp_path):
+async def test_browser_shows_the_json_the_stream_and_the_websocket_reply_on_the_example_page(url, tmp_path):
     async with opened(url, tmp_path) as browser:
         await browser.shows("browser", "tick 4", "you said hi")

@@ -79,7 +79,9 @@ async def test_call_is_answered_within_the_time_slice_of_its_caller(node, tmp_pa
     assert asked.within == 5
 
 
-async def test_starting_a_guest_inside_another_guests_time_slice_restores_scheduler_state(node, tmp_path):
+async def test_scheduler_state_is_restored_after_a_guest_starts_during_the_time_slice_of_another(
+    node, tmp_path
+):
     """The thread's current fiber and the preemption ticks are restored afterwards."""
     brief = await node.load(BRIEF)
     for _ in range(3):  # until its first slices are known to be short

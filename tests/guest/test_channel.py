@@ -119,7 +119,7 @@ async def test_a_standard_stream_can_be_replaced_by_the_channel(node, channel_c,
     assert process.info().output == 0
 
 
-async def test_second_receiver_is_rejected(node, channel_c, host):
+async def test_channel_rejects_a_second_receiver(node, channel_c, host):
     process = await spawn(node, channel_c, "close")
     host(process)
     with pytest.raises(LocalError, match="already has a receiver"):
@@ -160,7 +160,7 @@ async def test_nonblocking_write_to_a_full_channel_returns_eagain(node, channel_
 
 
 @IN_THE_NODE
-async def test_feed_signals_backpressure_while_the_guest_does_not_read(node, channel_c, host):
+async def test_feeding_a_channel_signals_backpressure_while_the_guest_does_not_read(node, channel_c, host):
     process = await spawn(node, channel_c, "deaf", stdin="pipe")
     end = host(process)
     await end.take(5)
@@ -175,7 +175,7 @@ async def test_feed_signals_backpressure_while_the_guest_does_not_read(node, cha
     await waiting  # the guest's exit releases the waiter
 
 
-async def test_blocked_host_resumes_when_the_guest_reads(node, channel_c, host):
+async def test_host_that_is_blocked_on_a_full_channel_continues_when_the_guest_reads(node, channel_c, host):
     process = await spawn(node, channel_c, "echo")
     end = host(process)
     process.pause()
@@ -192,7 +192,9 @@ async def test_blocked_host_resumes_when_the_guest_reads(node, channel_c, host):
 # --- the descriptors ---
 
 
-async def test_channel_kind_is_inferred_from_imports(node, channel_c, c_program):
+async def test_imports_of_a_module_determine_whether_it_gets_a_listener_or_a_stream(
+    node, channel_c, c_program
+):
     """A module that imports `sock_accept` gets a listener, and others a stream. An option overrides this."""
     assert not (await spawn(node, channel_c, "close", channel="auto")).channel.connected
     assert (await spawn(node, c_program("hello"), channel="auto")).channel.connected
@@ -247,7 +249,9 @@ async def test_listening_guest_is_connected_only_after_it_calls_accept(node, cha
 
 @pytest.mark.parametrize("mode", ["listener", "file"])
 @pytest.mark.slow
-async def test_go_accept_does_not_block_other_goroutines(node, go_program, host, mode):
+async def test_go_guest_can_use_the_channel_as_a_listener_or_a_stream_without_blocking_goroutines(
+    node, go_program, host, mode
+):
     """Uses `net.FileListener` on descriptor 3 like Wetware's Go guests, and also a plain file."""
     channel = "auto" if mode == "listener" else "stream"
     process = await spawn(node, go_program("channel"), mode, channel=channel)

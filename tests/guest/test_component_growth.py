@@ -34,7 +34,9 @@ async def ended(node, source, limits=SMALL):
         ("", "(i32.const 1)", "exited with code 1"),
     ],
 )
-async def test_crash_after_a_failed_grow_is_reported_as_the_memory_limit(node, then, result, how):
+async def test_crash_after_memory_growth_was_refused_is_attributed_to_the_memory_limit(
+    node, then, result, how
+):
     assert await ended(node, growing(then, result)) == Limit("memory", None, SMALL.memory, how)
 
 
@@ -42,7 +44,7 @@ async def test_guest_that_handles_a_failed_memory_grow_exits_normally(node):
     assert await ended(node, growing("", "(i32.const 0)")) == Exited(0)
 
 
-async def test_crash_without_a_failed_grow_keeps_its_exit_reason(node):
+async def test_crash_keeps_its_exit_reason_if_no_memory_growth_was_refused(node):
     roomy = Limits(memory=128 << 20)
     assert await ended(node, growing("unreachable", "(i32.const 1)"), roomy) == Exited(1)
     assert await ended(node, growing("", "unreachable"), roomy) == Trapped("unreachable instruction executed")
@@ -53,7 +55,7 @@ async def test_growing_past_the_declared_maximum_is_not_reported_as_the_memory_l
     assert await ended(node, source) == Trapped("unreachable instruction executed")
 
 
-async def test_failed_table_grow_is_reported_as_the_memory_limit(node):
+async def test_crash_after_table_growth_was_refused_is_attributed_to_the_memory_limit(node):
     core = """(table $t 1 funcref) (func (export "run") (result i32)
         (if (i32.eq (table.grow $t (ref.null func) (i32.const 1000000)) (i32.const -1)) (then unreachable))
         (i32.const 0))"""
@@ -61,7 +63,7 @@ async def test_failed_table_grow_is_reported_as_the_memory_limit(node):
     assert reason == Limit("memory", None, SMALL.memory, "trapped: unreachable instruction executed")
 
 
-async def test_refused_growth_is_detected_in_any_module(node):
+async def test_refused_memory_growth_is_detected_in_any_module_of_a_component(node):
     """Three modules grow and one does not. The refused one is neither the first nor the last."""
     grow = '(memory 1) (func (export "grow") (result i32) (memory.grow (i32.const %d)))'
     instances = f"""
@@ -116,7 +118,7 @@ async def test_growth_instrumentation_keeps_existing_indices_valid(node):
 
 
 @pytest.mark.slow  # building and compiling the component takes 40 seconds
-async def test_toolchain_component_hits_the_memory_limit(node, py_component):
+async def test_python_component_that_allocates_too_much_ends_at_the_memory_limit(node, py_component):
     """The component has many linked modules, one of which contains the allocator."""
     command = py_component("command")
     small = Limits(memory=64 << 20)

@@ -90,13 +90,13 @@ async def test_read_blocks_until_stdin_has_data(node, command):
     assert await process.stdout.read() == b"late\n"
 
 
-async def test_large_output_is_complete(node, command):
+async def test_large_output_is_captured_without_loss(node, command):
     process = await node.spawn(command, args=["flood", "900000"], stdout="capture")
     assert await process.stdout.read() == b"x" * 900_000
 
 
 @pytest.mark.parametrize(("mode", "code"), [("code", 1), ("fail", 1)])
-async def test_failure_sets_the_exit_code(node, command, mode, code):
+async def test_component_that_fails_exits_with_code_1(node, command, mode, code):
     assert (await ran(node, command, mode, "7", stderr="null"))[0] == Exited(code)
 
 
@@ -109,11 +109,11 @@ async def test_randomness_differs_between_processes(node, command):
     assert not set(first.split()) & set(second.split())
 
 
-async def test_connect_is_denied(node, command):
+async def test_component_gets_a_permission_error_when_it_opens_a_network_connection(node, command):
     assert await ran(node, command, "connect") == (Exited(0), "PermissionError\n")
 
 
-async def test_sleep_returns(node, command):
+async def test_component_continues_after_sleeping(node, command):
     assert await ran(node, command, "sleep", "0.01") == (Exited(0), "sleeping\nslept\n")
 
 
@@ -196,7 +196,7 @@ async def test_memory_limit_applies_to_the_sum_of_all_memories(node):
 # --- refused components ---
 
 
-async def test_unknown_interfaces_are_refused_by_name(node):
+async def test_component_that_imports_unknown_interfaces_is_refused_with_an_error_that_names_them(node):
     text = returning("(i32.const 0)").replace(
         b"(component",
         b'(component (import "wasi:http/types@0.2.0" (instance)) (import "my:own/thing" (func))',
@@ -216,7 +216,7 @@ async def test_unsupported_wasi_version_is_refused(node):
         await node.load(text)
 
 
-async def test_non_command_component_is_refused_with_its_exports(node):
+async def test_component_that_is_not_a_command_is_refused_with_an_error_that_lists_its_exports(node):
     text = b"""(component (core module $m (func (export "f"))) (core instance $i (instantiate $m))
         (func (export "serve") (canon lift (core func $i "f"))))"""
     with pytest.raises(NotRunnableError, match="exports serve") as refused:
@@ -394,7 +394,7 @@ def test_after_an_error_an_input_stream_is_closed():
     assert stream.ready(None)
 
 
-async def test_huge_list_argument_traps(node):
+async def test_component_traps_when_it_passes_a_huge_list_to_the_host(node):
     """Passing a whole large memory as a byte list must not cost the host a multiple of its size."""
     before = """
       (import "wasi:io/error@0.2.0" (instance $errors (export "error" (type (sub resource)))))

@@ -54,7 +54,7 @@ async def test_function_resumes_from_each_suspension_point(node):
         assert (await python.run("result()")).value == [[50, 300], "paid", "april/3"]
 
 
-async def test_unsuspendable_wait_reports_its_location(node):
+async def test_function_reports_the_source_line_of_a_wait_that_cannot_be_suspended(node):
     async with node.interpreter() as python:
         source = "import time\nfrom wetware.guest.functions import *\ndef nap(): time.sleep(1.1)\n"
         result = await python.run(f"{source}await begin('nap', nap, [], {{}}, 0.1)")

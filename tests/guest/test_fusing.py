@@ -96,7 +96,7 @@ async def test_merging_the_modules_of_a_component_preserves_its_result(node):
         assert await process.monitor() == Exited(0)
 
 
-async def test_fusing_test_fixture_traps_on_a_wrong_result(node):
+async def test_component_used_by_these_tests_traps_if_it_computes_a_wrong_result(node):
     wrong = linked(("(i32.const 41)", "(i32.const 40)"))
     process = await node.spawn(fuse(wrong))
     assert (await process.monitor()).kind == "trapped"
@@ -121,7 +121,7 @@ def test_unrecognized_component_is_left_unchanged(change):
     assert fuse(source) is source
 
 
-def test_corrupted_component_does_not_raise():
+def test_fusing_a_corrupted_component_raises_no_error():
     source, chosen = linked(), random.Random(3)
     for _ in range(300):
         damaged = bytearray(source)

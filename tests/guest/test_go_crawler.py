@@ -136,7 +136,7 @@ async def test_crawler_without_the_cluster_view_exits_instead_of_waiting(two, cr
         assert (await started.process.wait()).exit_code == 2
 
 
-async def test_program_starts_even_if_the_exec_call_is_cancelled(two):
+async def test_program_starts_even_if_the_call_that_requested_it_is_cancelled(two):
     """This holds even if the node must fetch the program first. The program ends with the session."""
     place, nodes, clusters = two
     async with connect([clusters[0].address], runtime=place.runtime, key=ephemeral_key()) as client:

@@ -278,7 +278,7 @@ async def test_host_calls_a_capability_that_a_guest_exports(run, node):
     assert not (await offered.has(cid=b"odd")).has  # the guest is still running
 
 
-async def test_guest_calls_a_capability_that_another_exports(run):
+async def test_guest_can_call_a_capability_exported_by_another_guest(run):
     lines = await lines_of(await run("use", executor=True))
     assert lines == ["odd false <nil>", "even true <nil>", "gone true", "gone true"]
 

@@ -171,7 +171,7 @@ async def test_standard_input_is_read_while_a_task_waits(node, tmp_path):
     assert await told(node, tmp_path, source, stdin=b"word") == ["word", "done"]
 
 
-async def test_incoming_call_does_not_inherit_the_waiting_task_context(node, tmp_path):
+async def test_handler_of_an_incoming_call_does_not_inherit_the_context_of_a_waiting_task(node, tmp_path):
     source = """
         mine = contextvars.ContextVar("mine", default="none")
         class Called(CapStore.Server):
@@ -205,7 +205,7 @@ async def test_guest_timers_fire_during_a_continuous_loop_of_calls(node, tmp_pat
     assert await told(node, tmp_path, source) == ["done"]
 
 
-async def test_unawaited_final_call_is_flushed_at_exit(node, tmp_path):
+async def test_last_call_of_a_guest_is_sent_before_exit_even_if_it_is_not_awaited(node, tmp_path):
     """The call is sent in the last loop iteration."""
     source = """
         async def work(host, gate):
@@ -218,7 +218,7 @@ async def test_unawaited_final_call_is_flushed_at_exit(node, tmp_path):
         await gate.opened.wait()
 
 
-async def test_host_close_fails_pending_calls(node, tmp_path):
+async def test_pending_calls_of_a_guest_fail_when_the_host_closes_the_channel(node, tmp_path):
     source = """
         from wetware.errors import BrokenError
         async def work(host, gate):

@@ -34,7 +34,7 @@ def place(tmp_path_factory):
 
 
 @pytest.mark.parametrize("index", range(len(BLOCKS)))
-def test_shell_block_gives_the_documented_output(place, index):
+def test_each_shell_example_prints_the_documented_output(place, index):
     command, said = BLOCKS[index]
     done = subprocess.run(
         ["sh", "-eu", "-c", command],
@@ -57,7 +57,7 @@ def test_shell_block_gives_the_documented_output(place, index):
         assert done.stdout == said
 
 
-def test_page_has_runnable_blocks():
+def test_guests_document_contains_runnable_shell_examples():
     assert len(BLOCKS) >= 3
     assert sum(bool(said) for _, said in BLOCKS) >= 2
 

@@ -63,7 +63,7 @@ async def test_oversized_message_terminates_the_guest(hostile, mode, which, used
     assert await process.monitor() == Limit(which, used, getattr(GUEST_OPTIONS.limits, which))
 
 
-async def test_guest_that_does_not_read_blocks_in_write(hostile):
+async def test_host_stops_reading_from_a_guest_that_does_not_read_its_answers(hostile):
     """Once the pending answers reach a limit, the host stops reading the guest's calls."""
     process = await hostile("deaf")
     while process.connection is None:  # noqa: ASYNC110 - nothing tells of it
@@ -82,7 +82,7 @@ async def test_guest_that_does_not_read_blocks_in_write(hostile):
     await process.monitor()
 
 
-async def test_unread_unimplemented_replies_hit_the_send_limit(hostile):
+async def test_guest_that_never_reads_the_replies_to_its_unknown_messages_is_terminated(hostile):
     """Messages of an unknown type are echoed. A guest that never reads them is terminated."""
     process = await hostile("echo")
     reason = await process.monitor()
@@ -96,7 +96,7 @@ async def test_number_of_calls_without_a_finish_message_is_limited(hostile):
     assert await ends_well(process) == "answered refused\n"
 
 
-async def test_finished_calls_do_not_count_toward_limits(hostile):
+async def test_calls_no_longer_count_toward_the_limits_once_they_are_finished(hostile):
     assert await ends_well(await hostile("churn", "5000", executor=True)) == "done\n"
 
 

@@ -80,7 +80,7 @@ async def test_urllib_reaches_only_granted_hosts(node, web):
 
 
 @python_guest
-async def test_https_is_terminated_in_the_host(node, web, tmp_path):
+async def test_host_performs_tls_for_the_https_requests_of_a_guest(node, web, tmp_path):
     serves, trusts = certificate(tmp_path, "secure.test")
     async with WebServer(web.answers, tls=serves) as secure:
         http = Http(f"secure.test={secure.at}", tls=trusts, secrets={"secure.test": {"X-Key": "secret"}})

@@ -129,7 +129,7 @@ def bundle(shell, tmp_path, python_guests):
 SAID = ["42 1.0 data", "1 x"]
 
 
-def test_bundle_runs_with_the_cid_from_its_build(shell, tmp_path, bundle):
+def test_running_a_bundle_reports_the_same_cid_as_building_it(shell, tmp_path, bundle):
     path, made = bundle
     summary = tmp_path / "summary.json"
     done = shell("ww", "run", "--json-file", summary, path, "x")
@@ -137,7 +137,7 @@ def test_bundle_runs_with_the_cid_from_its_build(shell, tmp_path, bundle):
     assert json.loads(summary.read_text())["cid"] == made["cid"]
 
 
-def test_unbuilt_folder_with_dependencies_suggests_ww_build(shell, tmp_path, bundle):
+def test_running_an_unbuilt_folder_that_has_dependencies_suggests_ww_build(shell, tmp_path, bundle):
     done = shell("ww", "run", tmp_path / "uses", "x")
     assert done.returncode == 1
     assert "run what `ww build` makes" in done.stderr.splitlines()[-1]

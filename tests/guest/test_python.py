@@ -103,7 +103,7 @@ async def test_stdout_is_line_buffered(run):
     assert await process.monitor() == Killed()
 
 
-async def test_large_output_is_complete(run):
+async def test_large_output_is_captured_without_loss(run):
     source = "import sys; sys.stdout.write('é' * 400_000)"
     assert await run(source) == (Exited(0), "é" * 400_000, "")
 
@@ -214,7 +214,7 @@ async def test_randomness_differs_between_processes(run):
     assert not set(first) & set(second)
 
 
-async def test_dependency_marker_values_used_by_ww_build_match_the_guest(run):
+async def test_ww_build_evaluates_dependency_markers_with_the_values_that_a_guest_reports(run):
     """`ww build` evaluates dependency markers against this environment."""
     source = """
         import json, os, platform, sys
@@ -263,7 +263,7 @@ async def test_files_network_and_subprocesses_are_unavailable(run):
 # --- asyncio ---
 
 
-async def test_asyncio_sleeps_gathers_and_times_out(run):
+async def test_asyncio_timers_timeouts_and_threads_work_in_a_guest(run):
     source = """
         import asyncio, time
         async def late(n):
@@ -392,7 +392,7 @@ async def test_oversized_allocation_raises_memory_error(run):
     assert await run(source, limits=Limits(memory=96 << 20)) == (Exited(0), "MemoryError\n", "")
 
 
-async def test_uncaught_memory_error_is_a_memory_limit(run):
+async def test_uncaught_memory_error_is_attributed_to_the_memory_limit(run):
     limits = Limits(memory=96 << 20)
     reason, _, said = await run("x = bytearray(200_000_000)", limits=limits)
     assert reason == Limit("memory", None, 96 << 20, "exited with code 1")
@@ -602,7 +602,7 @@ def resident_bytes():
     return (held - shared) * mmap.PAGESIZE
 
 
-async def test_shared_interpreter_image_is_not_charged_per_process(node, tmp_path):
+async def test_process_is_not_charged_for_the_memory_of_the_shared_interpreter_image(node, tmp_path):
     """A thousand guests should fit into 4 GB, so each is charged only for the pages that it modifies."""
     (tmp_path / "app.py").write_text("print('up')\nimport asyncio\nasyncio.run(asyncio.sleep(1e6))\n")
     program = await node.load(tmp_path / "app.py")

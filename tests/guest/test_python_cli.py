@@ -43,7 +43,7 @@ def app(tmp_path):
     return path
 
 
-def test_file_gets_its_arguments_and_sets_the_exit_code(app):
+def test_python_file_receives_its_arguments_and_determines_the_exit_code(app):
     done = ww_run(app, "3", "--flag")
     assert done.returncode == 3
     assert done.stdout == "hello ['3', '--flag']\n"
@@ -63,7 +63,7 @@ def test_cap_store_option_grants_the_capability_store():
     assert done.stdout.splitlines()[:3] == ["True ['echo']", "child live", "child lost"]
 
 
-def test_stdin_and_directory_options_are_passed(tmp_path):
+def test_program_can_read_the_stdin_and_the_directory_granted_on_the_command_line(tmp_path):
     (tmp_path / "data").mkdir()
     (tmp_path / "data" / "name").write_text("world")
     path = tmp_path / "app.py"

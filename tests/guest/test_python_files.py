@@ -159,7 +159,7 @@ async def test_a_built_archive_finds_its_files_and_those_of_its_packages(node, t
 
 
 @pytest.mark.parametrize("way", ["open", "open_code"])
-async def test_patched_file_function_is_not_bound_as_a_method(run_python, way):
+async def test_patched_open_function_still_works_when_it_is_stored_as_a_class_attribute(run_python, way):
     source = f"""
         import io
         class Reader:

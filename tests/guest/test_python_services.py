@@ -27,7 +27,7 @@ async def run(node, *words, **options):
     return process.stdout.read_nowait().decode().splitlines()
 
 
-async def test_guest_uses_the_capability_store_and_its_entries_are_lost_on_exit(node):
+async def test_capabilities_that_a_guest_has_stored_are_marked_as_lost_when_it_exits(node):
     assert await run(node, "store", executor=True, cap_store=True) == [
         "True ['echo']",
         "child live",

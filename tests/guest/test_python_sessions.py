@@ -53,7 +53,7 @@ async def test_empty_session_grants_no_capabilities(node):
     assert lines == ["[False, False, False, 0, 'refused']"]
 
 
-async def test_guest_can_spawn_wait_for_link_and_kill_children(node):
+async def test_guest_can_spawn_children_and_control_them(node):
     reason, lines, errors = await run(node, "children", executor=True)
     assert lines == ["I am the child", "4 exited with code 4", "2"], errors
     assert isinstance(reason, Linked)
@@ -85,7 +85,7 @@ async def test_a_guest_serves_a_capability(node):
     process.kill()
 
 
-async def test_sdk_supports_streams_limits_links_and_grant_errors(node):
+async def test_guest_can_control_the_streams_limits_and_grants_of_its_children_through_the_sdk(node):
     process = await node.spawn(PROGRAMS / "family.py", stdout="capture", stderr="capture", executor=True)
     async with asyncio.timeout(CAP):
         reason = await process.monitor()
@@ -159,7 +159,7 @@ async def test_a_parent_pauses_its_child(node):
     ]
 
 
-async def test_waiting_handler_does_not_delay_other_calls(node):
+async def test_guest_answers_other_calls_while_one_of_its_handlers_is_waiting(node):
     process = await node.spawn(PROGRAMS / "family.py", args=["waiter"])
     async with asyncio.timeout(CAP):
         object_ = await process.capability(CapStore)

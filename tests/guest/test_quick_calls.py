@@ -100,7 +100,7 @@ def contents():
 
 
 @pytest.mark.parametrize(("length", "most"), [(5000, 1 << 20), (1, 100), (2**63, 1 << 16)])
-async def test_bytes_pass_through_unchanged(node, length, most):
+async def test_component_copies_arbitrary_bytes_from_stdin_to_stdout_unchanged(node, length, most):
     program = await node.load(echo(length))
     for content in contents():
         if len(content) > most:
@@ -110,7 +110,7 @@ async def test_bytes_pass_through_unchanged(node, length, most):
         assert await process.stdout.read() == content
 
 
-def test_rewrite_keeps_imports_and_exports():
+def test_rewriting_a_component_preserves_its_imports_and_exports():
     source = echo()
     quick = rewrite_with_fast_calls(source)
     before, after = read_component(source), read_component(quick)
@@ -138,7 +138,7 @@ def test_unrecognized_calls_are_left_unchanged(old, new):
     assert b"ww-blocking-read" not in quick or b"ww-blocking-write-and-flush" not in quick
 
 
-def test_corrupted_component_does_not_raise():
+def test_rewriting_a_corrupted_component_raises_no_error():
     source, chosen = echo(), random.Random(7)
     for _ in range(300):
         damaged = bytearray(source)
@@ -148,7 +148,7 @@ def test_corrupted_component_does_not_raise():
         assert isinstance(rewrite_with_fast_calls(source[: chosen.randrange(8, len(source))]), bytes)
 
 
-async def test_writing_more_than_check_write_permitted_still_traps(node):
+async def test_rewritten_component_traps_if_it_writes_more_bytes_than_the_stream_permits(node):
     text = f"(component {ERROR} {STREAMS} {STANDARD} {ECHO.replace('LENGTH', '1')} {SHIM} {RUN})"
     text = text.replace(
         "(i32.load (i32.const 24)) (i32.const 32))", f"(i32.const {MAX_BYTES + 1}) (i32.const 32))"
@@ -213,7 +213,7 @@ async def test_python_program_writes_binary_files(node, tmp_path):
     assert int(await process.stdout.read()) == written.stat().st_mtime_ns
 
 
-def test_each_rewritten_call_form_has_a_host_function():
+def test_host_implements_the_fast_variant_of_every_rewritten_call():
     from wetware.wasm.wasi2.interfaces import INTERFACES
 
     for (interface, name), form in quick_calls.FAST_VARIANTS.items():

@@ -81,7 +81,7 @@ async def test_prestarted_interpreter_is_not_used_for_a_run_with_a_different_mem
     assert all(fiber.state == "ended" for fiber in waiting)
 
 
-async def test_alternating_limits_do_not_leak_between_runs(node):
+async def test_run_with_default_limits_is_not_restricted_by_the_limits_of_earlier_runs(node):
     """No interpreter is started with outdated limits, because the next run would use it."""
     greedy = "len(bytes(100 << 20))"
     small = Limits(memory="64MiB")
@@ -136,7 +136,7 @@ async def test_monotonic_clock_starts_with_the_run(node):
     assert 0 <= passed <= time.monotonic() - before
 
 
-async def test_refused_spawn_ends_its_prestarted_interpreter(node, monkeypatch):
+async def test_prestarted_interpreter_is_stopped_if_the_run_that_takes_it_is_refused(node, monkeypatch):
     waiting = await warm_up(node)
     monkeypatch.setattr(node._parts[2].memory, "allowed", 0)
     with pytest.raises(LimitError):
@@ -148,7 +148,7 @@ async def test_refused_spawn_ends_its_prestarted_interpreter(node, monkeypatch):
             await asyncio.sleep(0.001)
 
 
-async def test_runs_work_after_pooled_memories_are_released(node):
+async def test_snippets_still_run_after_the_pooled_memories_are_released(node):
     await warm_up(node)
     node._parts[0].free_pooled()
     for _ in range(4):

@@ -85,7 +85,7 @@ async def somebody_waits(process, count=1):
         await asyncio.sleep(0)
 
 
-async def test_provided_capability_is_returned_immediately(talking):
+async def test_capability_is_returned_immediately_if_the_process_has_already_provided_it(talking):
     process = await talking()
     process.connection.provide(client(Store()))
     assert (await (await process.capability(CapStore)).get(id="x")).cap
@@ -101,7 +101,7 @@ async def test_all_waiters_get_the_capability(talking):
     assert not process.offer._waiting
 
 
-async def test_process_exit_fails_waiters_with_the_reason(talking):
+async def test_waiting_for_a_capability_fails_with_the_exit_reason_when_the_process_ends(talking):
     process = await talking()
     (task,) = await waiting(process)
     process.kill()
@@ -133,7 +133,7 @@ async def test_capability_can_be_replaced_and_withdrawn(talking):
     assert await task == one
 
 
-async def test_cancelled_wait_is_removed(talking):
+async def test_cancelling_a_wait_for_a_capability_leaves_no_state_behind(talking):
     process = await talking()
     tasks = await waiting(process, 5)
     for task in tasks:
@@ -143,7 +143,7 @@ async def test_cancelled_wait_is_removed(talking):
     assert not process.entry.monitors
 
 
-async def test_waits_are_bounded(node, talking):
+async def test_number_of_callers_waiting_for_a_capability_is_limited(node, talking):
     process = await talking()
     most = node._parts[2].table.watchers.max_monitors
     tasks = await waiting(process, most)
@@ -153,7 +153,7 @@ async def test_waits_are_bounded(node, talking):
     assert len(await asyncio.gather(*tasks)) == most
 
 
-async def test_process_without_an_rpc_channel_fails_immediately(node):
+async def test_asking_for_a_capability_fails_immediately_if_the_process_has_no_rpc_channel(node):
     process = await node.spawn(SLEEP)
     with pytest.raises(LocalError, match="without a channel"):
         await process.capability()

@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def test_supervised_services_fail_over():
+def test_supervisor_example_restarts_a_service_on_another_node_when_its_node_is_killed():
     done = subprocess.run(
         [sys.executable, "-P", "examples/cluster/supervised.py"],
         cwd=ROOT,

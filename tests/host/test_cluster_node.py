@@ -39,7 +39,7 @@ async def test_nodes_of_one_machine_find_each_other(place):
         assert {record.beat.peer for record in cluster.members()} == {other.me for other in clusters}
 
 
-async def test_namespaces_do_not_mix(place):
+async def test_nodes_in_different_namespaces_do_not_see_each_other(place):
     mine, other = await place.start(ns="mine"), await place.start(ns="other")
     third = await place.start(ns="mine", peers=[other.address])
     await all_see_all([mine, third])
@@ -112,7 +112,7 @@ async def test_client_skips_a_frozen_node(place):
         registration.close()
 
 
-async def test_leaving_node_is_removed_immediately(place):
+async def test_node_that_leaves_gracefully_is_removed_from_the_members_immediately(place):
     first = await place.start()
     async with NodeFactory(place.runtime.path.parent) as other:
         second = await other.start()
@@ -123,7 +123,7 @@ async def test_leaving_node_is_removed_immediately(place):
     assert told == [(second.me, "the node has left")]
 
 
-async def test_draining_refuses_new_work_and_answers_waiters(place):
+async def test_draining_node_refuses_new_processes_and_still_reports_exit_reasons(place):
     """Processes end, and remote waiters still get their exit reasons."""
     spin = wat_to_wasm(b'(module (func (export "_start") (loop $again (br $again))))')
     async with Node() as node:
@@ -147,14 +147,14 @@ async def test_listening_beyond_loopback_requires_a_cluster_key(place):
         await place.start(listen="0.0.0.0:0")
 
 
-async def test_invalid_or_reserved_meta_is_rejected(place):
+async def test_node_rejects_metadata_that_is_malformed_or_uses_a_reserved_key(place):
     with pytest.raises(LocalError, match="is reserved"):
         await place.start(meta=["ww.addr=elsewhere:1"])
     with pytest.raises(LocalError, match="key=value"):
         await place.start(meta=["big"])
 
 
-async def test_events_report_joins_and_waiting_for_too_many_nodes_times_out(place):
+async def test_joining_node_produces_an_event_and_waiting_for_an_absent_node_times_out(place):
     first = await place.start()
     events = first.events()
     coming = asyncio.ensure_future(anext(events))
@@ -192,7 +192,7 @@ async def test_nodes_adopt_a_recreated_runtime_key(place):
         assert len(await found.nodes()) == 3
 
 
-async def test_grant_names_cover_all_session_capabilities(place, tmp_path):
+async def test_every_capability_of_a_session_has_a_known_grant_name(place, tmp_path):
     """`ww start` must not reject a grant name that a session could hold."""
     (tmp_path / "kept").mkdir()
     cluster = await place.start(volumes={"kept": tmp_path / "kept"})

@@ -158,7 +158,7 @@ async def test_exec_starts_programs_one_at_a_time(world, monkeypatch):
     assert pid in await pids(view)
 
 
-async def test_numbered_option_prepends_pid_ppid_and_cid_to_the_arguments(world):
+async def test_spawning_with_numbered_set_puts_the_pid_ppid_and_cid_before_the_arguments(world):
     program = await world.node.load(PRINT_ARGS)
     process = world.executor.start(
         {"program": program, "name": "n", "args": ["x"], "stdout": "capture", "numbered": True}
@@ -298,7 +298,7 @@ async def _code(process):
 
 
 # --- links ---
-async def test_processes_are_linked_by_capability(world):
+async def test_process_can_be_linked_to_another_by_passing_the_capability_of_the_other(world):
     one, two = await spawn(world.whole, SLEEP), await spawn(world.whole, SLEEP)
     await one.link(other=two, roundtrip=False)
     await two.link(other=one, roundtrip=True)  # linking is idempotent
@@ -435,7 +435,9 @@ async def test_grant_to_a_guest_without_io_imports_is_refused(world):
 
 
 # --- guests' programs are compiled in a killable process ---
-async def test_programs_from_guests_compile_under_the_untrusted_limits(world, c_program, monkeypatch):
+async def test_program_submitted_by_a_guest_is_compiled_under_the_limits_for_untrusted_code(
+    world, c_program, monkeypatch
+):
     asked = []
 
     async def compile_(_self, _bytecode, _output, allowance, **_options):
@@ -529,7 +531,7 @@ async def test_session_is_released_when_its_guest_exits(world, c_program):
         assert process.connection is None or len(process.connection.session.extra) == 0
 
 
-async def test_bytes_written_before_the_session_is_offered_are_kept(world, c_program):
+async def test_host_is_notified_of_bytes_that_a_guest_wrote_before_the_session_was_offered(world, c_program):
     process = await world.node.spawn(c_program("hostile"), args=["half"], raw=True)
     await process.monitor()
     claimed = asyncio.Event()
@@ -537,7 +539,7 @@ async def test_bytes_written_before_the_session_is_offered_are_kept(world, c_pro
     await claimed.wait()
 
 
-async def test_node_wide_executor_sees_all_processes_and_its_holder_is_the_parent_of_spawns(world):
+async def test_guest_with_a_node_wide_executor_sees_all_processes_and_is_the_parent_of_those_it_spawns(world):
     stranger = await world.node.spawn(SLEEP)
     root = await world.node.spawn(SLEEP)
     view = world.over_the_wire(ExecutorFacade(world.guests, root, whole=True))

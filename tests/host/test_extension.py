@@ -49,7 +49,7 @@ print([name for name in sys.modules if name.startswith("wetware.") and name.spli
 """
 
 
-def test_core_spawns_links_and_monitors_processes_without_importing_any_feature(tmp_path):
+def test_core_can_run_and_link_processes_without_importing_any_optional_feature(tmp_path):
     command = [sys.executable, "-c", CORE_ONLY, str(tmp_path)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.stdout.splitlines() == ["[1, 1]", "['Killed', 'Linked']", "[]"], done.stderr
@@ -119,7 +119,7 @@ async def test_extensions_start_in_order_and_stop_in_reverse(tmp_path):
     assert events == ["a joins", "b joins", "b leaves", "a leaves", "b closes", "a closes"]
 
 
-async def test_dialled_session_lacks_the_peering_approval_and_backup_capabilities(tmp_path):
+async def test_introduced_session_gets_no_capability_for_peering_approvals_or_backups(tmp_path):
     async with started(tmp_path) as (_, cluster, _):
         logged_in, introduced = (
             {extra.name for extra in cluster._sessions.make(cluster.me, Grant(everything=True), **how).extra}
@@ -152,7 +152,7 @@ class Failing(Extension):
         raise RuntimeError
 
 
-async def test_failing_extension_stops_neither_a_revocation_nor_the_shutdown(tmp_path, caplog):
+async def test_revocation_and_shutdown_complete_even_if_an_extension_fails(tmp_path, caplog):
     ada, first, last = ephemeral_key(), Greeting("first"), Greeting("last")
     last.capabilities = lambda *_, **__: {}
     async with started(tmp_path, extensions=[lambda _: first, Failing, lambda _: last]) as (node, _, runtime):

@@ -45,7 +45,7 @@ async def test_subtree_executor_cannot_dial_other_nodes(cluster):
     assert not cluster.nodes[1].ps()
 
 
-async def test_guest_dials_with_the_account_that_started_it(cluster):
+async def test_guest_connects_to_other_nodes_as_the_account_that_started_it(cluster):
     client = await cluster.client(0, "somebody")
     peer = cluster.members[1].me.binary.hex()
 

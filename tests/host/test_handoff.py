@@ -151,7 +151,7 @@ async def test_capability_passed_through_several_nodes_connects_directly_to_its_
         assert await works(cap)
 
 
-async def test_revoking_the_giver_on_the_host_also_revokes_derived_capabilities(cluster):
+async def test_denying_the_giver_at_the_host_also_revokes_capabilities_derived_from_the_passed_one(cluster):
     async with passed(cluster, Box()) as cap:
         pass
     result = (await cap.get(id="")).cap._as(CapStore)
@@ -175,7 +175,7 @@ async def test_capability_survives_a_reconnection_and_stays_revocable(cluster, r
     assert not await works(cap)
 
 
-async def test_policy_leash_on_the_giver_still_counts_calls_after_a_handoff(tmp_path):
+async def test_call_limit_in_the_policy_of_the_giver_still_applies_after_a_handoff(tmp_path):
     leashed = f"{ALL}\nleash.capStore.max_calls = {{ set = 2 }}"
     async with tenant_cluster(tmp_path, 2, ada=leashed) as cluster:
         async with passed(cluster, Box()) as cap:
@@ -196,7 +196,7 @@ async def test_membrane_added_by_the_giver_can_still_revoke_the_passed_capabilit
         assert not await works(cap)
 
 
-async def test_process_and_session_capabilities_are_not_handed_off_and_end_with_the_client(cluster):
+async def test_capabilities_for_processes_and_sessions_are_proxied_and_break_when_the_client_leaves(cluster):
     program = await inbox(cluster, 1)
     async with login(cluster, "ada", 0) as host, login(cluster, "ada", 1) as recipient:
         process = await host.spawn(SLEEPER)
@@ -213,7 +213,7 @@ async def test_process_and_session_capabilities_are_not_handed_off_and_end_with_
         await held.info()
 
 
-def test_only_channels_and_exported_objects_are_transferable_among_built_in_classes():
+def test_channels_and_exported_objects_are_the_only_built_in_objects_that_can_be_handed_off():
     import wetware.kv.server  # noqa: F401 - has the leases
 
     def descendants(kind):
@@ -332,7 +332,7 @@ async def test_revoking_an_account_revokes_capabilities_passed_through_its_diall
         assert not await works(cap)
 
 
-async def test_dialled_session_keeps_the_identity_of_objects_that_return_to_their_node(cluster):
+async def test_object_keeps_its_identity_when_it_returns_to_its_node_through_a_dialled_session(cluster):
     here, there = Box(), Box()
     program = await inbox(cluster, 1)
     await cluster.nodes[1].cap_store.set("there", there)
@@ -417,7 +417,7 @@ async def test_leash_can_be_passed_as_a_capability(cluster):
         assert not await works(cap)
 
 
-async def test_errors_name_their_cause(cluster):
+async def test_failed_call_on_a_handed_off_capability_states_the_cause(cluster):
     async with passed(cluster, SlowBox()) as cap:
         pass
     assert await works(cap)

@@ -68,7 +68,7 @@ async def test_remote_process_capability_is_passed_like_a_local_one(cluster):
         assert told.info.pid == process.pid
 
 
-async def test_introduction_works_within_one_node(cluster):
+async def test_introduction_works_when_the_process_and_the_recipient_are_on_the_same_node(cluster):
     """This also holds through another node, and on a node outside any cluster."""
     client = await cluster.client(0)
     one, store = await offering(cluster, 0, client)
@@ -84,7 +84,7 @@ async def test_introduction_works_within_one_node(cluster):
         assert list(store.kept) == ["x"]
 
 
-async def test_introduction_waits_for_the_capability(cluster):
+async def test_introduction_waits_until_the_process_offers_its_capability(cluster):
     clients = [await cluster.client(at) for at in range(2)]
     request = SpawnRequest.new(
         program={"bytecode": wat_to_wasm(SLEEP)}, session={}, channel=SpawnRequest.Channel.STREAM

@@ -37,7 +37,7 @@ def test_coordinator_emits_the_expected_actions_for_link_and_unlink():
     assert len(pairs) == 0
 
 
-def test_redundant_request_is_answered_immediately():
+def test_request_that_would_not_change_the_link_is_answered_immediately():
     pairs = linked()
     assert pairs.request("ab", 1, linked=True) == [CompleteRequest(1)]
     assert LinkCoordinator().request("ab", 1, linked=False) == [CompleteRequest(1)]
@@ -107,7 +107,7 @@ def test_process_exit_removes_the_link_state():
     assert len(pairs) == 0
 
 
-def test_cancelling_requests_still_completes_the_one_in_progress():
+def test_request_in_progress_is_completed_even_if_all_requests_are_withdrawn():
     pairs = LinkCoordinator()
     pairs.request("ab", 1, linked=True)
     pairs.request("ab", 2, linked=False)

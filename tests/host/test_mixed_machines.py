@@ -83,7 +83,7 @@ async def test_links_work_across_engines(mixed):
     assert await one.monitor() == Linked(two.address, two.address)
 
 
-async def test_program_loaded_by_another_node_is_refused(mixed):
+async def test_node_refuses_to_spawn_a_program_object_that_another_node_loaded(mixed):
     cluster, _ = mixed
     program = await cluster.nodes[0].load(EXIT_7)
     with pytest.raises(LocalError, match="loaded by another node"):

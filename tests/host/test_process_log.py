@@ -19,7 +19,7 @@ HELLO = b"""(module
     (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 24)))))"""
 
 
-async def test_peeking_does_not_consume_output():
+async def test_peeking_at_output_does_not_consume_it():
     capture = Capture(10)
     capture.write(None, b"0123456")
     for _ in range(2):
@@ -37,7 +37,7 @@ async def test_peeking_does_not_consume_output():
     assert await capture.peek(13, 3, wait=True) == (13, b"", True)
 
 
-async def test_peeking_waits_for_new_output():
+async def test_peeking_can_wait_until_new_output_arrives():
     capture = PipeOutput(10)
     looking = asyncio.ensure_future(capture.peek(0, 10, wait=True))
     await asyncio.sleep(0)
@@ -76,7 +76,7 @@ async def test_attached_process_is_not_retained():
         assert await node.ended() == []
 
 
-async def test_retained_processes_are_bounded(monkeypatch):
+async def test_node_retains_only_a_limited_number_of_ended_processes_per_account(monkeypatch):
     monkeypatch.setattr(guests, "MAX_EXITED_PER_ACCOUNT", 3)
     async with Cluster() as cluster:
         node = (await cluster.client()).node

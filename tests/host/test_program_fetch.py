@@ -146,7 +146,7 @@ async def test_next_holder_is_tried_when_one_fails():
     assert await fetcher.fetch(NAME, client(Kept(parts=8))) == CONTENT
 
 
-async def test_source_added_while_a_fetch_is_searching_is_used():
+async def test_fetch_in_progress_uses_a_source_that_a_later_caller_supplies():
     """The first caller names a holder without the program, and the second caller one that has it."""
     fetcher, others = Fetcher(), []
 
@@ -212,7 +212,7 @@ async def test_concurrent_transfers_share_a_memory_budget():
     assert fetcher.budget.used == 0
 
 
-async def test_program_larger_than_the_budget_is_fetched_alone():
+async def test_program_can_be_fetched_even_if_it_is_larger_than_the_memory_budget():
     assert await Fetcher(max_kept=1).fetch(NAME, client(Kept())) == CONTENT
 
 
@@ -264,7 +264,7 @@ async def test_spawn_fetches_the_program_from_another_node():
         assert (await answer.process.wait()).exit_code == 7
 
 
-async def test_spawn_of_an_unknown_cid_lists_each_node_result():
+async def test_error_for_an_unknown_cid_says_why_each_node_could_not_supply_the_program():
     async with Cluster(3) as cluster:
         node = (await cluster.client(0)).node
         cluster.members[0].unreachable.add(cluster.members[2].me)
@@ -275,7 +275,7 @@ async def test_spawn_of_an_unknown_cid_lists_each_node_result():
         assert f"{cluster.members[2].me} could not be asked (cannot reach" in text
 
 
-async def test_many_spawns_fetch_once():
+async def test_program_is_fetched_only_once_when_it_is_spawned_many_times_concurrently():
     async with Cluster(2) as cluster:
         big = wat_to_wasm(EXIT_7) + b"\0\xff\xff\xff\x01\x01x" + bytes((1 << 22) - 1 - 2)
         cid = cluster.nodes[0].bytecode.put(big)

@@ -107,7 +107,7 @@ async def test_locally_spawned_process_can_be_linked_remotely(world):
     assert str(await mine.monitor()) == f"ended with linked process {far.address}"
 
 
-async def test_kill_ends_a_whole_link_ring(world):
+async def test_killing_one_process_ends_all_processes_in_a_ring_of_links(world):
     ring = [await world.at[number % 3].spawn(SLEEP) for number in range(9)]
     for one, two in zip(ring, [*ring[1:], ring[0]], strict=True):
         await one.link(two)
@@ -118,7 +118,7 @@ async def test_kill_ends_a_whole_link_ring(world):
     await until(lambda: world.links() == [0, 0, 0])
 
 
-async def test_concurrent_mutual_links_create_one_link_each(world):
+async def test_each_pair_of_processes_gets_one_link_when_all_link_to_each_other_at_once(world):
     """All links are requested at once in both directions, including self-links, without a deadlock."""
     many = [await world.at[number % 3].spawn(SLEEP) for number in range(9)]
     await asyncio.gather(*(one.link(two) for one in many for two in many for _ in range(2)))
@@ -224,7 +224,7 @@ async def test_link_does_not_keep_a_process_alive(world):
     assert await one.monitor() == Linked(two.address, two.address)
 
 
-async def test_link_requested_remotely_between_processes_of_one_node_is_a_local_link(world):
+async def test_link_between_processes_of_one_node_is_local_even_if_it_is_requested_through_another(world):
     far = await world.at[1].dial(world.members[0].me.binary)
     one, two = await world.at[0].spawn(SLEEP), await far.spawn(SLEEP)
     await one.link(two)
@@ -290,7 +290,7 @@ async def test_cancelled_link_request_leaves_both_sides_consistent(world, by, ve
     await until(lambda: not any(entry.foreign or entry.monitors for entry in entries))
 
 
-async def test_late_rollback_does_not_remove_a_newer_link(world):
+async def test_undoing_an_old_link_does_not_remove_the_link_that_replaced_it(world):
     """The rollback refers to an earlier link between the two processes, which has been replaced."""
     one, two = await world.at[0].spawn(SLEEP), await world.at[1].spawn(SLEEP)
     decides, follows = sorted(range(2), key=lambda number: world.members[number].me.binary)
@@ -374,7 +374,7 @@ async def test_cross_node_link_outside_a_cluster_is_unimplemented():
                 await pair[0].link(pair[1])
 
 
-def test_remote_process_name_prints_its_pid_but_compares_by_id():
+def test_reference_to_a_remote_process_is_printed_with_its_pid_but_compared_by_its_id():
     name = ForeignProcess("12D3", 5, 7)
     assert str(name) == "7@12D3"
     assert name == ForeignProcess("12D3", 5, 9)  # the pid is only for display
@@ -400,7 +400,7 @@ async def test_wait_through_an_intermediate_node_reports_the_loss_of_the_connect
 
 
 # --- dialling ---
-async def test_dialed_session_uses_the_caller_account(world):
+async def test_session_dialed_through_a_node_belongs_to_the_account_of_the_caller(world):
     there = await world.at[0].dial(world.members[1].me.binary)
     assert there.peer == world.members[1].me.text
     assert await world.at[0].dial(world.members[0].me.binary) is None  # the node itself

@@ -47,7 +47,7 @@ class Named(Signer_Server):
         return {"signed": b"here"}
 
 
-async def test_default_session_has_all_capabilities(place):
+async def test_session_has_all_capabilities_by_default(place):
     node = await place.start()
     node.extras["thing"] = lambda account: Named()
     async with client(place, ANNA) as found:

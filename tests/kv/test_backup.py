@@ -76,7 +76,7 @@ async def check_restored(node, saved):
         assert await store.commit(expect={"z": done.revision}, put={"leader": "new"}, lease=lease)
 
 
-async def test_restore_preserves_versions_and_blobs_across_a_restart(saved, tmp_path):
+async def test_restored_store_keeps_its_versions_and_blobs_after_a_restart(saved, tmp_path):
     assert saved[0].stat().st_mode & 0o777 == 0o600
     async with Node(data=tmp_path / "new") as node:
         await restore(node, saved[0])
@@ -119,7 +119,7 @@ async def test_damaged_backup_files_are_refused(saved):
             pass
 
 
-async def test_missing_blob_fails_the_backup_and_keeps_the_previous_file(tmp_path):
+async def test_backup_fails_without_overwriting_the_previous_file_if_a_blob_is_missing(tmp_path):
     path = tmp_path / "store.backup"
     path.write_bytes(b"previous")
     async with Node(data=tmp_path / "data") as node:
@@ -143,7 +143,7 @@ async def nodes(tmp_path, monkeypatch):
         await nodes.stop(name)
 
 
-async def test_only_operators_get_the_capability(nodes):
+async def test_only_operators_get_the_backup_capability(nodes):
     await nodes.start("anna")
     _, cluster = nodes.running["anna"]
     make = cluster._sessions.make
@@ -159,7 +159,9 @@ async def test_only_operators_get_the_capability(nodes):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("used", [False, True])
-async def test_restore_and_backup_through_a_node_without_a_replica(saved, nodes, tmp_path, used):
+async def test_store_can_be_restored_and_backed_up_through_a_node_that_has_no_replica(
+    saved, nodes, tmp_path, used
+):
     names = ("anna", "bert", "cleo")
     stores = await nodes.start(*names)
     if used:  # a store with history is replaced differently from a new one

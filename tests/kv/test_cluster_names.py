@@ -77,7 +77,9 @@ async def test_name_resolves_on_all_nodes_until_it_is_deleted(stores):
         await bert.get("own")
 
 
-async def test_deleted_name_is_not_reported_as_a_lost_provider_when_watch_events_lag(tmp_path, monkeypatch):
+async def test_deleted_name_is_reported_as_not_found_even_before_the_watch_event_arrives(
+    tmp_path, monkeypatch
+):
     async def never(_self):
         """Receive no events."""
 
@@ -108,7 +110,7 @@ async def test_only_one_concurrent_compare_and_set_wins(stores):
         assert await stores["cleo"].delete("cluster/leader", entry.version)
 
 
-async def test_name_is_reported_lost_when_its_provider_or_node_ends(stores):
+async def test_name_is_reported_as_lost_when_its_provider_or_the_node_of_its_provider_stops(stores):
     nodes, cleo = stores["nodes"], stores["cleo"]
     provider = Provider(nodes.running["anna"][0])
     await provider.store.set("cluster/stamp", Stamp(b"first"))

@@ -39,13 +39,13 @@ async def test_standalone_node_persists_its_data(tmp_path):
         assert (await node.store.get("a")).version == version
 
 
-async def test_standalone_node_without_a_data_directory_explains_the_error():
+async def test_using_the_store_of_a_standalone_node_without_a_data_directory_suggests_setting_one():
     async with Node() as node:
         with pytest.raises(WetwareError, match=r"Node\(data=DIR\)"):
             await node.store.get("a")
 
 
-async def test_cluster_without_a_data_directory_explains_the_error(nodes):
+async def test_using_the_store_of_a_cluster_without_a_data_directory_suggests_the_data_option(nodes):
     stores = await nodes.start("anna", "bert", data=False)
     with pytest.raises(BrokenError, match="--data"):
         await stores[0].put("a", "1")
@@ -108,7 +108,7 @@ async def test_lost_quorum_is_reported_until_a_voter_returns(nodes, monkeypatch)
     assert (await stores[2].get("a")).value == b"1"
 
 
-async def test_old_majority_that_returns_after_a_recovery_joins_the_recovered_store(nodes):
+async def test_former_voters_join_the_recovered_store_when_they_return_after_a_recovery(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
@@ -155,7 +155,7 @@ async def test_empty_store_is_replaced_by_a_store_with_data(nodes):
     assert (await first.get("a")).value == b"of bert"
 
 
-async def test_replica_waiting_for_a_quorum_is_not_reported_empty(nodes):
+async def test_replica_does_not_claim_to_be_empty_while_it_waits_for_a_quorum(nodes):
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
     await nodes.voters("anna", "bert", "cleo")
@@ -187,7 +187,7 @@ async def test_two_stores_with_data_reject_writes_and_do_not_merge(nodes):
 
 
 @pytest.mark.slow
-async def test_snapshot_under_load_causes_no_election(nodes):
+async def test_taking_a_snapshot_on_a_busy_leader_causes_no_election(nodes):
     """A hundred programs run on the leader's node while it takes the snapshot."""
     stores = await nodes.start("anna", "bert", "cleo")
     await stores[0].put("a", "1")
@@ -280,7 +280,7 @@ async def test_readyz_returns_503_until_a_restarted_replica_has_caught_up(nodes)
         assert node.guests.store.own.engine.keyspace.version("a") == version
 
 
-async def test_a_missing_tls_file_of_etcd_fails_the_start(tmp_path):
+async def test_node_fails_to_start_if_a_tls_file_for_etcd_is_missing(tmp_path):
     async with Node(store="etcd://127.0.0.1:1?ca=missing.pem") as node:
         with pytest.raises(WetwareError, match=r"cannot read missing\.pem"):
             await Cluster(node, runtime=RuntimeDirectory(tmp_path / "run")).__aenter__()

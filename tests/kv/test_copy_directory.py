@@ -26,7 +26,7 @@ def test_error_names_the_damaged_file(directory, tmp_path, name, content):
         getattr(directory, name)()
 
 
-def test_missing_files_do_not_start_an_empty_store(directory, tmp_path):
+def test_opening_a_replica_directory_fails_if_its_identity_or_its_log_is_missing(directory, tmp_path):
     (tmp_path / "store/identity").unlink()
     with pytest.raises(LocalError, match="identity is missing"):
         directory.identity()

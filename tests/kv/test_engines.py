@@ -63,7 +63,7 @@ async def test_items_are_filtered_by_prefix_and_sorted(store):
     assert [item async for item in store.items("none")] == []
 
 
-async def test_large_values_are_paged(store):
+async def test_listing_returns_every_item_despite_large_values(store):
     value = b"x" * 1_000_000
     for number in range(70):
         await store.put(f"large/{number:02}", value)

@@ -93,7 +93,7 @@ async def test_wrong_password_and_tls_settings_are_reported(guarded, tmp_path):
             await engine.close()
 
 
-async def test_idle_engine_stops_probing_and_resumes_with_the_next_call(etcd, monkeypatch):
+async def test_idle_etcd_connection_is_dropped_and_is_reopened_by_the_next_call(etcd, monkeypatch):
     await etcd.get([])
     connection = etcd.keys.connection
     with monkeypatch.context() as patched:
@@ -103,7 +103,9 @@ async def test_idle_engine_stops_probing_and_resumes_with_the_next_call(etcd, mo
     assert (await etcd.get(["a"]))[0] == []
 
 
-async def test_compaction_keeps_recent_history_and_missing_compaction_is_reported(etcd, monkeypatch):
+async def test_compaction_keeps_recent_history_and_a_warning_is_given_if_etcd_is_never_compacted(
+    etcd, monkeypatch
+):
     monkeypatch.setattr("wetware.kv.etcd.compaction.WARN_AT_REVISIONS", 5)
     store, compactor = Store(StoreService(lambda: etcd).handle()), Compactor(etcd.keys, 3600)
     assert not await etcd.compactor.problem()

@@ -6,7 +6,7 @@ from wetware.errors import LocalError
 from wetware.kv.etcd import EtcdAddress
 
 
-def test_hosts_get_the_default_port_and_passwords_may_have_brackets():
+def test_etcd_address_is_parsed_with_default_ports_and_a_bracket_in_the_password():
     place = EtcdAddress.parse("etcd://ada:p[w%3F@[::1],etcd-1,10.0.0.1:7/?ca=a@b.pem")
     assert place[:3] == (("[::1]:2379", "etcd-1:2379", "10.0.0.1:7"), ("ada", "p[w?"), ("a@b.pem", "", ""))
 
@@ -30,6 +30,6 @@ def test_error_for_an_invalid_address_does_not_reveal_the_password(text):
     assert "secret" not in str(raised.value)
 
 
-def test_compaction_is_opt_in_and_does_not_turn_on_tls():
+def test_compaction_is_off_by_default_and_enabling_it_does_not_enable_tls():
     assert EtcdAddress.parse("etcd://host").retention is None
     assert EtcdAddress.parse("etcd://host?compact=1h") == (("host:2379",), None, None, 3600)

@@ -39,7 +39,7 @@ class _Engine(EtcdEngine):
         return (await self.commit(Transaction(puts={key: value}, lease=lease))).revision
 
 
-async def test_reads_watches_and_leases_continue_when_any_one_member_freezes(tmp_path):
+async def test_store_keeps_working_when_the_etcd_member_in_use_freezes(tmp_path):
     async with asyncio.timeout(120), etcd_cluster(tmp_path) as etcd, engine_at(etcd.address()) as engine:
         lease = await engine.grant(Lease(30))
         since = await engine.put("held", lease=lease)
@@ -124,7 +124,7 @@ async def test_failover_is_within_the_time_limit(tmp_path, fault, role):
     print(fault, role, *(f"{seconds:.2f}" for seconds in sorted(times)))
 
 
-async def test_engine_handles_expired_tokens_and_a_lagging_watch(tmp_path):
+async def test_etcd_engine_keeps_working_after_its_token_expires_and_its_watch_falls_behind(tmp_path):
     async with (
         asyncio.timeout(120),
         etcd_cluster(tmp_path, token_ttl="2s") as etcd,

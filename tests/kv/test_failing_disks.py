@@ -24,7 +24,7 @@ async def place(tmp_path, monkeypatch):
     await cluster_store.close()
 
 
-async def test_full_disk_fails_writes_until_space_is_freed(place, monkeypatch):
+async def test_writes_fail_while_the_disk_is_full_and_succeed_after_space_is_freed(place, monkeypatch):
     monkeypatch.setattr(local_replica, "REOPEN_AFTER_SECONDS", 0.0)
     await place.store.put("first", "x")
     place.disk.capacity = sum(len(place.disk.contents(name)) for name in place.disk.names()) + 200_000

@@ -33,7 +33,7 @@ def test_replica_state_round_trips_through_metadata():
     assert ReplicaState.from_meta(["ww.store=a newer form"]) is None
 
 
-def test_smallest_peer_id_creates_the_store():
+def test_node_with_the_smallest_peer_id_creates_the_store():
     copies = {"bert": FREE, "cleo": FREE, "dora": FREE}
     assert choose_route("bert", copies) == Route("found")
     assert choose_route("cleo", copies) == Route("ask", ("bert",))
@@ -46,7 +46,7 @@ def test_requests_are_routed_to_replicas():
     assert choose_route("anna", copies) == Route("at", ("bert", "cleo"))
 
 
-def test_cluster_without_data_directories_raises():
+def test_routing_a_request_fails_if_no_node_has_a_data_directory():
     with pytest.raises(BrokenError, match="--data"):
         choose_route("anna", {})
 
@@ -62,7 +62,7 @@ def test_empty_or_superseded_store_is_replaced_by_the_other_store():
     assert not must_drop_replica(full("a", 1), full("a", 2))
 
 
-def test_two_stores_with_data_raise_an_error():
+def test_routing_a_request_fails_if_two_different_stores_have_data():
     copies = {"anna": full("s1"), "bert": full("s2")}
     for peer in copies:
         with pytest.raises(TwoStoresError, match=r"s1 \(on anna\) and s2 \(on bert\)"):

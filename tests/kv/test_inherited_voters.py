@@ -22,7 +22,7 @@ def test_pre_upgrade_voter_is_recognized_only_if_exactly_one_node_claims_its_id(
     assert select_inherited_voters({}, (), claims, {"anna"}) == {}
 
 
-def test_pre_upgrade_voter_is_tracked_until_it_gets_the_peering_grant():
+def test_voter_from_before_an_upgrade_is_remembered_until_it_gets_the_peering_grant():
     assert select_inherited_voters({2: "bert"}, (1, 2), {"impostor": 2}, set()) == {2: "bert"}
     assert select_inherited_voters({2: "bert"}, (), {"bert": 2}, {"bert"}) == {}
 

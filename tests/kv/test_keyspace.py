@@ -34,7 +34,7 @@ def read(snapshot):
         return end.value
 
 
-def test_a_version_is_the_revision_of_the_last_write():
+def test_version_of_a_key_is_the_revision_at_which_it_was_last_written():
     space = Keyspace()
     assert put(space, a="1").revision == 1
     assert put(space, b="1", c="1").revision == 2

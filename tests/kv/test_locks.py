@@ -23,7 +23,7 @@ async def test_lock_is_mutually_exclusive_and_fencing_tokens_increase(store):
     assert await store.get("leader") is None
 
 
-async def test_a_lost_lock_is_reported_and_fences_writes(store):
+async def test_holder_of_a_lost_lock_is_notified_and_cannot_write_with_its_old_token(store):
     async with store.lock("leader") as first:
         lost = asyncio.create_task(first.lost())
         assert await store.commit(expect={first.key: first.token}, put={"a": "1"})

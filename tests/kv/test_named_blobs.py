@@ -32,7 +32,7 @@ def holders(nodes, cid):
     return {name for name, store in stores.items() if (store / "pins" / cid.hex).exists()}
 
 
-async def test_named_blob_is_replicated_until_its_value_changes(nodes, monkeypatch):
+async def test_blob_is_kept_on_every_replica_until_its_key_no_longer_references_it(nodes, monkeypatch):
     await nodes.start("anna", "bert", "cleo")
     anna = nodes.running["anna"][0]
     cid = await anna.blobs.put(CONTENT, pin=False)

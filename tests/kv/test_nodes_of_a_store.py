@@ -78,7 +78,7 @@ def everything(keyspace):
     return found, since
 
 
-def test_random_faults_preserve_all_guarantees(monkeypatch):
+def test_store_keeps_its_guarantees_under_random_faults(monkeypatch):
     world = simulated(monkeypatch, 1, 3, lambda world: history(world, 2))
     assert len(world.history) > 50
     assert world.leases
@@ -87,7 +87,7 @@ def test_random_faults_preserve_all_guarantees(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(100, 500, 10))
-def test_random_faults_preserve_all_guarantees_with_many_seeds(monkeypatch, first):
+def test_store_keeps_its_guarantees_under_random_faults_with_many_seeds(monkeypatch, first):
     for seed in range(first, first + 10):
         simulated(monkeypatch, seed, 3 + seed % 3, lambda world: history(world, 40))
 

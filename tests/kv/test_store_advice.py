@@ -9,7 +9,9 @@ from wetware.kv.core import keyspace
 from wetware.kv.server import StoreService
 
 
-async def test_a_watch_resumes_from_the_revision_after_compaction(embedded, monkeypatch):
+async def test_watching_can_continue_from_the_current_revision_after_the_history_was_compacted(
+    embedded, monkeypatch
+):
     monkeypatch.setattr(keyspace, "MAX_EVENTS", 4)
     store = Store(StoreService(lambda: embedded).handle())
     version = await store.put("config", "old")

@@ -46,7 +46,7 @@ async def test_prefix_limit_applies_only_below_the_prefix(services):
     assert await ada.get("logs/1") is None
 
 
-async def test_limit_counts_writes_through_all_nodes(services):
+async def test_writes_through_every_node_count_toward_the_same_store_limit(services):
     here, there = (granted(service, "ada") for service in services)
     await here.put("a", b"x" * 4000)
     await there.put("b", b"x" * 4000)
@@ -72,7 +72,7 @@ async def test_concurrent_writes_cannot_exceed_the_limit(services):
     assert sum(isinstance(each, int) for each in done) == 3
 
 
-async def test_keys_overwritten_by_another_account_no_longer_count(services):
+async def test_key_no_longer_counts_toward_the_limit_after_another_account_overwrites_it(services):
     ada, bert = granted(services[0], "ada"), Store(services[0].handle())
     for key in ("a", "b", "c"):
         await ada.put(key, b"x" * 3000)
@@ -83,7 +83,7 @@ async def test_keys_overwritten_by_another_account_no_longer_count(services):
         await ada.put("e", b"x" * 3000)
 
 
-async def test_keys_of_an_ended_lease_no_longer_count(services):
+async def test_key_no_longer_counts_toward_the_limit_after_its_lease_ends(services):
     ada = granted(services[0], "ada")
     async with ada.lease(1) as lease:
         await ada.put("a", b"x" * 9000, lease=lease)

@@ -27,7 +27,7 @@ def words(builder):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_decoder_matches_the_generated_classes(seed):
+def test_transaction_decoder_reads_the_same_values_as_the_generated_classes(seed):
     message = MessageReader([words(generated(random.Random(seed)))]).root(Transaction)
     (expected, puts, deletes, lease), blobs = read_transaction(message, "p/")
     assert expected == {f"p/{each.key}": each.version for each in message.expected}

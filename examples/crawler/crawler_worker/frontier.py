@@ -10,7 +10,7 @@ Invariants:
    worker can then fetch the unreported pages (test_hosts_of_a_dead_worker_are_released).
 3. A page has one result: the first that is committed (test_first_result_for_a_page_wins).
 4. A page is fetched if a path of at most `depth` links leads to it, in whatever order the paths are found
-   (test_crawled_pages_are_independent_of_fetch_order).
+   (test_same_pages_are_crawled_regardless_of_the_order_of_fetching).
 5. The crawl ends when no page is pending, because a page's result and its links are reported atomically
    (test_crawl_ends_when_no_pages_are_left).
 6. Time is counted in ticks, which are also reports, so clocks are never compared.

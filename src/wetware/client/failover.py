@@ -9,7 +9,8 @@ Invariants:
 
 1. Each start re-reads the cluster view and picks the least loaded matching node. Processes that were or are
    being started through the same `Seen` count as load that the node has not published yet
-   (test_sequential_starts_are_spread_evenly, test_simultaneous_starts_are_spread).
+   (test_processes_started_one_after_another_are_spread_evenly_over_the_nodes,
+   test_processes_started_at_the_same_time_are_spread_evenly_over_the_nodes).
 2. A node that lost the previous process, or did not respond, is tried last
    (test_process_restarts_on_another_node_when_its_node_is_killed).
 3. Nodes that have the volumes of `dirs` and most of their files are preferred

@@ -3,9 +3,10 @@
 Invariants:
 
 1. A lost connection counts as an exit: `monitor` and `wait` report `NodeLost`. All other methods raise
-   `BrokenError` (test_lost_node_ends_waits_with_node_lost).
-2. Concurrent waiters share one request to the node (test_concurrent_waiters_share_one_monitor). No request
-   is needed for a process that had exited when the node answered its spawn.
+   `BrokenError` (test_waiting_for_a_process_reports_a_lost_node_when_the_connection_is_cut).
+2. Concurrent waiters share one request to the node
+   (test_concurrent_waits_for_one_remote_process_use_a_single_monitor_on_the_node). No request is needed for a
+   process that had exited when the node answered its spawn.
 
 Tests: `tests/client/test_remote.py`.
 """

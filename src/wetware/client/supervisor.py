@@ -12,7 +12,7 @@
 Invariants:
 
 1. When its block ends, for whatever reason, every child is stopped, the last one first
-   (test_exit_stops_children_in_reverse_order).
+   (test_leaving_the_supervisor_block_stops_the_children_in_reverse_order).
 2. A child is anything that can be waited for and killed: a `Process`, a `RemoteProcess`, or another
    `Supervisor`, which runs as long as it is a child (test_supervisors_can_be_nested).
 3. A normal exit is exit code 0 or, for a supervisor, finishing all its work. A failed start and a lost node

@@ -8,12 +8,13 @@ Invariants:
 
 1. The choice is deterministic: ties are broken by peer id (test_placement_is_deterministic).
 2. A published load is a few seconds old, so a caller that places many programs must count its own placements.
-   `spread` does so, and `placed` passes in earlier ones (test_spread_counts_earlier_placements).
+   `spread` does so, and `placed` passes in earlier ones
+   (test_spreading_processes_takes_earlier_placements_into_account).
 3. Data that would have to be sent to a node counts as load, up to `MISSING_DATA_PENALTY` if the node has none
    of it (test_placement_prefers_nodes_that_have_the_data).
 4. A node that publishes no load is assumed to have the average load (test_unknown_load_counts_as_average).
 5. If no node matches, the error names the condition that eliminated the last candidate
-   (test_no_matching_node_raises).
+   (test_placement_raises_an_error_if_no_node_matches).
 
 The named tests are in `tests/client/test_placement.py`.
 """

@@ -31,7 +31,7 @@ Invariants:
    be issued while a child is starting; the child is then ended as soon as it has started.
 7. The last instruction is a single `Finished` or `GaveUp`, issued once no child is running.
 8. An event takes O(log n) time for n children, unless it affects all of them
-   (test_cost_is_linear_in_the_number_of_children).
+   (test_cost_of_supervision_grows_linearly_with_the_number_of_children).
 
 The names in parentheses are transcripts in `tests/client/transcripts/`. Source:
 https://www.erlang.org/doc/system/sup_princ.html.

@@ -5,7 +5,7 @@ Invariants:
 1. A suspect is probed repeatedly, for as long as it is suspected
    (test_suspects_are_probed_again_after_the_interval).
 2. A node that requested an indirect probe is notified once, as soon as the subject is heard
-   (test_node_that_requested_a_probe_is_notified_once).
+   (test_requester_of_an_indirect_probe_is_notified_only_once).
 3. Pending requests are bounded, in total and per subject, and they expire
    (test_pending_requests_are_bounded).
 

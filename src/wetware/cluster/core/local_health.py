@@ -11,7 +11,7 @@ Invariants:
    (test_failure_detector_clock_slows_down_while_the_node_lags).
 3. A single stall does not count as lag. A node that is repeatedly late publishes its lag and gets
    proportionally longer timeouts, up to `MAX_LAG` (test_only_repeated_lateness_counts_as_lag,
-   test_lag_decays_after_a_window_of_timely_ticks).
+   test_measured_lag_returns_to_zero_after_the_timer_has_been_punctual_for_a_full_window).
 
 The named tests are in `tests/cluster/test_local_health.py`. Source: Dadgar, Phillips, Currey: Lifeguard:
 local health awareness for more accurate failure detection (2018). Unlike in Lifeguard, a node also reports

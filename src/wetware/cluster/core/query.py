@@ -3,14 +3,15 @@
 Invariants:
 
 1. Results are ordered by the selector's index (the peer id for `all`), with ties broken by peer id. Reversing
-   gives exactly the opposite order (test_reverse_inverts_the_order).
+   gives exactly the opposite order (test_reversed_query_returns_the_nodes_in_the_opposite_order).
 2. `match` selects the nodes with a key or key prefix. `from` starts at the first key that is not below the
    value (if reversed: not above it, including keys with that prefix). `to` ends after the last key that
    matches or precedes it. Both ends are inclusive, and include all nodes with equal keys
    (test_range_bounds_are_inclusive).
-3. `to` must use the same index as the selector (test_range_end_on_another_index_is_rejected).
+3. `to` must use the same index as the selector
+   (test_range_is_rejected_if_its_start_and_its_end_use_different_indexes).
 4. `limit` counts nodes per query and must be positive. All constraints apply together
-   (test_smallest_limit_applies_and_limits_are_reusable).
+   (test_query_with_several_limits_uses_the_smallest_one).
 5. A node is returned once, even if several of its `meta` entries match
    (test_node_with_several_matches_is_returned_once).
 6. A query finds its start by binary search and then scans, so `limit` bounds the work.

@@ -6,7 +6,7 @@ Invariants:
    the moment it exists; a key that others could read, or a directory that others could write to, is refused
    (test_key_accessible_to_others_is_rejected).
 2. The file is written atomically and never overwritten: if two nodes start at once, both use the first one's
-   key (test_concurrent_first_starts_share_one_key).
+   key (test_threads_that_create_the_key_file_at_the_same_time_all_get_the_same_key).
 
 The named tests are in `tests/cluster/test_identity.py`.
 """

@@ -5,8 +5,8 @@ Invariants:
 1. The socket's name is the loopback address of the port, and in Linux's abstract namespace, as a port is: it
    needs no file, and ends with its process. Each network namespace has its own.
 2. Both ends check the peer's credentials, and continue only if it is the same user
-   (test_other_user_falls_back_to_tcp). A process that could intercept this connection could also read their
-   memory.
+   (test_client_uses_tcp_if_another_user_owns_the_unix_socket). A process that could intercept this connection
+   could also read their memory.
 3. The socket is only an optimization: without it, both ends use the port.
 
 The named tests are in `tests/cluster/test_local_socket.py`.

@@ -4,16 +4,16 @@ Invariants:
 
 1. Only one connection to a node is dialled at a time, and all waiting callers get the same session
    (test_concurrent_sessions_share_one_connection). An incoming connection is used as well, since reachability
-   may be one-way (test_undialable_node_is_reached_over_its_own_connection). If both nodes dial at once, there
-   are two connections. A redundant outgoing one is closed after a delay, unless the other node uses it for
-   its own session (test_duplicate_connection_stays_open_if_the_peer_uses_it).
+   may be one-way (test_node_that_cannot_be_dialed_is_reached_over_the_connection_that_it_opened). If both
+   nodes dial at once, there are two connections. A redundant outgoing one is closed after a delay, unless the
+   other node uses it for its own session (test_duplicate_connection_stays_open_if_the_peer_uses_it).
 2. A lost connection is reported immediately to the membership, which probes the node, and to the subscribers
    of `on_lost` (test_lost_connection_is_reported_on_both_ends).
 3. When the membership removes a node, its connections are aborted, so that calls fail immediately instead of
    waiting for a TCP timeout (test_connection_to_a_dead_node_is_closed). When a node restarts, connections to
-   its earlier run are aborted (test_restart_closes_connections_to_the_previous_incarnation). A node that
+   its earlier run are aborted (test_old_connections_to_a_node_are_closed_when_it_restarts). A node that
    leaves gracefully closes its own connections after reporting its processes' exits
-   (test_graceful_node_exit_reports_shutdown).
+   (test_process_ends_with_the_reason_shutdown_when_its_node_stops_gracefully).
 4. A caller waits no longer than its timeout, and the error lists what was tried.
 5. One key can hold at most `MAX_PER_PEER` connections to this node.
 

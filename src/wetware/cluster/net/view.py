@@ -6,7 +6,7 @@ Invariants:
    calls see the same state (test_snapshot_view_ignores_later_changes).
 2. An invalid query is rejected before anything is sent (test_invalid_query_fails_without_sending_records).
 3. `iter` applies backpressure with a window of streaming calls, and a handler's failure ends the call with
-   that failure (test_failing_handler_fails_the_call).
+   that failure (test_iterating_over_a_view_fails_if_the_handler_raises_an_error).
 4. Reversing twice restores the order (test_reversed_view_inverts_the_order).
 5. A `to` or a selector without its index, or with one that is unknown, is an error: nothing is guessed.
 
