@@ -1,6 +1,7 @@
 """Replacing or removing a saved session's name reads only the records that name the same session."""
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from blob_files import put, write_files
 
 from wetware.sandbox.snapshots.name_index import NameIndex
 from wetware.sandbox.snapshots.session_index import SessionIndex
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 from wetware.services.blobs.store import BlobStore
 
 
@@ -67,3 +69,44 @@ def test_sessions_can_be_removed_if_the_index_cannot_be_written(store, session, 
     monkeypatch.setattr(NameIndex, "add", full)
     assert kept.remove("ada") is None
     assert kept.remove("fork") == cid
+
+
+@pytest.mark.parametrize("quota", [None, 1 << 30])
+def test_saving_again_lists_no_large_folder_and_reads_few_manifests(store, tmp_path, monkeypatch, quota):
+    def save(number, name):
+        files = {"session.json": b"%3d" % number * (PIECE_BYTES // 2), "interpreter.image": b"image"}
+        kept.put(put(store, write_files(tmp_path / f"session{number}", files), private=True), name)
+
+    kept = SessionIndex(store, "ada", quota)
+    for number in range(16):
+        save(number, f"name{number}")
+    listed, listdir = [], os.listdir
+    read, read_bytes = set(), Path.read_bytes
+    monkeypatch.setattr(os, "listdir", lambda path: listed.append(Path(path).name) or listdir(path))
+    monkeypatch.setattr(Path, "read_bytes", lambda path: read.add(path) or read_bytes(path))
+    save(16, "name0")
+    assert not {"manifests", "contents", "pins", "sessions"}.intersection(listed)
+    assert len({path for path in read if path.parent.name == "manifests"}) <= 10
+
+
+def test_content_survives_if_another_process_has_stored_a_blob_that_needs_it(store, session, tmp_path):
+    first, other = session(0), BlobStore(store.root)
+    files = {"session.json": b"other", "interpreter.image": b"image"}
+    second = put(other, write_files(tmp_path / "other", files))
+    assert store.remove(first)
+    assert store.read(second, "interpreter.image", 0, 5) == b"image"
+
+
+def test_usage_follows_the_changes_of_all_processes(store, session):
+    ada, bob = SessionIndex(store, "ada"), SessionIndex(BlobStore(store.root), "bob")
+    ada.put(first := session(0), "one")
+    assert store.usage() == {"ada": 6}
+    ada.put(session(10), "two")
+    assert store.usage() == {"ada": 8}  # the image is counted once
+    bob.put(first, "one")
+    os.utime(store.root / "pins", (1, 1))  # the file system's clock may not have advanced
+    assert store.usage() == {"ada": 8, "bob": 6}
+    ada.remove("one")
+    assert store.usage() == {"ada": 7, "bob": 6}
+    ada.remove("two")
+    assert store.usage() == {"bob": 6}

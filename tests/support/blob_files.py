@@ -29,10 +29,10 @@ def read_files(folder):
     return found
 
 
-def put(store, path, **pin):
+def put(store, path, *, private=False, **pin):
     """Put a file or a directory into a store, as a transfer would, and return its CID."""
     blob = scan(path)
-    incoming = IncomingBlob(store, blob.cid, blob.manifest)
+    incoming = IncomingBlob(store, blob.cid, blob.manifest, private=private)
     try:
         for number in range(blob.manifest.count):
             if not incoming.here[number]:

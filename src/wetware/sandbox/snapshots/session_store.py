@@ -200,9 +200,9 @@ class SessionStore:
             return hold == Hold(account, "named", private=True)
 
         def drop() -> None:
-            if cid.hex in (sessions := store.sessions()) and any(map(is_offer, store.holds.of(cid.hex))):
+            if store.session_owner(cid) is not None and any(map(is_offer, store.holds.of(cid.hex))):
                 # The last session stays as a cache: removing it would remove the interpreter that all share.
-                (store.discard if len(sessions) > 1 else store.release)(cid, is_offer)
+                (store.discard if store.session_count() > 1 else store.release)(cid, is_offer)
 
         await asyncio.to_thread(drop)
 

@@ -17,7 +17,7 @@ from wetware.base.secret_files import write_private
 from wetware.services.blobs.core.access import LEGACY_HOLD, Hold
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from pathlib import Path
 
 __all__ = ["STORE_REFERENCE_LABEL", "HoldFiles"]
@@ -32,10 +32,12 @@ _PRECEDENCE: Final = ("session", "pin", "named", "cached")
 class HoldFiles:
     """Stores which accounts use each blob (the `Hold` records) on disk.
 
-    Callers of `write` and `all` must have acquired the blob store's lock.
+    Callers of `write` and `all` must have acquired the blob store's lock. `write` calls `on_change` with the
+    blob's digest.
     """
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, on_change: Callable[[str], object]) -> None:
+        self._on_change = on_change
         self._folders = [root / name for name in _FOLDERS]
         self._index: dict[str, list[Hold]] = {}
         self._indexed_at: list[int] = []
@@ -57,6 +59,7 @@ class HoldFiles:
 
     def write(self, digest: str, holds: Sequence[Hold], size: int = 0) -> None:
         """Replace the `Hold` records of a blob, whose total size is `size` bytes."""
+        self._on_change(digest)
         current = self._folder_mtimes() == self._indexed_at
         holds = sorted(holds, key=lambda hold: _PRECEDENCE.index(hold.kind))
         kept = [hold for hold in holds if hold.kind != "cached"]

@@ -192,7 +192,7 @@ class IncomingBlob:
             return
         seen = set()
         with self._store.locked():
-            others = self._store.space.blobs_with_larger_files(PIECE_BYTES, self._hidden)
+            others = self._store.space.blobs_with_reusable_pieces(self._hidden)
         for cid in others:
             other = self._store.read_manifest(cid, self._store.root / "manifests" / cid.hex)
             for key, entry in {} if other is None else other.contents().items():

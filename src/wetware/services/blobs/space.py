@@ -12,6 +12,9 @@ Invariants:
 6. The cost of a call does not grow with the number of other blobs. The used bytes are counted once, and
    stored with the folders' modification times; they are recounted if an earlier version has changed a folder.
    Manifests are immutable, so each is read once.
+7. After each change, the manifests' folder gets a random modification time in the past as its *version*, and
+   is listed again only if that differs. The real time would not do: another process could add a manifest
+   within the same clock tick, and its contents would then be removed as unused.
 
 Callers must hold the store's lock. Tested in `tests/services/test_blob_store.py`.
 """
@@ -20,17 +23,20 @@ from __future__ import annotations
 
 import contextlib
 import os
+import secrets
 import shutil
 from collections import Counter
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from wetware.base.locks import lock
 from wetware.base.units import format_size
 from wetware.errors import LimitError, LocalError
 from wetware.services.blobs.core.blob_cid import BlobCid
+from wetware.services.blobs.core.manifest import PIECE_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator
+    from collections.abc import Collection, Iterable, Iterator, Mapping
     from pathlib import Path
 
     from wetware.services.blobs.core.manifest import Manifest
@@ -48,6 +54,9 @@ _COUNT_FILE: Final = "used"
 _COUNTED_FOLDERS: Final = ("contents", "manifests")
 _MAX_INDEXED_CONTENTS: Final = 1 << 18
 """The maximum number of contents in the in-memory index, which then takes about 60 MB."""
+_MAX_VERSION_NS: Final = 1_000_000_000 * 1_000_000_000
+"""A time in 2001. Earlier modification times of the manifests' folder are versions (invariant 7)."""
+_MAX_REUSED_SESSIONS: Final = 8
 
 
 def size_on_disk(size: int) -> int:
@@ -81,7 +90,9 @@ class SpaceManager:
         self._content_sizes: dict[str, dict[str, int]] = {}  # manifest -> size of each content that it lists
         self._large_manifests: dict[str, int] = {}  # the sizes of the manifests that exceed a block
         self._references: Counter[str] = Counter()  # content -> number of manifests that list it
-        self._sessions: set[str] = set()  # the manifests of saved sessions
+        self._sessions: dict[str, None] = {}  # the manifests of saved sessions, as an ordered set
+        self._with_large_files: set[str] = set()  # the other manifests that list a file of several pieces
+        self._indexed_at: int | None = None  # the version of the manifests' folder that the index describes
 
     # --- accounting ---
     def used(self) -> int:
@@ -109,6 +120,9 @@ class SpaceManager:
     def _folder_mtimes(self) -> list[int]:
         return [(self._root / part).stat().st_mtime_ns for part in _COUNTED_FOLDERS]
 
+    def _manifests_mtime(self) -> int:
+        return (self._root / "manifests").stat().st_mtime_ns
+
     def _save_count(self, total: int) -> None:
         with contextlib.suppress(OSError):  # if this fails, as on a full disk, the next call recounts
             (self._root / _COUNT_FILE).write_text(" ".join(map(str, (total, *self._folder_mtimes()))))
@@ -117,10 +131,16 @@ class SpaceManager:
     def tracking_changes(self) -> Iterator[list[int]]:
         """Keep the cached disk usage up to date while a `with` block adds and removes files.
 
-        The block appends each file's size to the yielded list, negated for a removal.
+        The block appends each file's size to the yielded list, negated for a removal. It must also update the
+        index for each manifest that it adds or removes.
         """
         before, changes = self._stored_bytes(), list[int]()
+        is_indexed, self._indexed_at = self._manifests_mtime() == self._indexed_at, None
         yield changes
+        with contextlib.suppress(OSError):  # the folder is then listed again
+            version = secrets.randbelow(_MAX_VERSION_NS)
+            os.utime(self._root / "manifests", ns=(version, version))
+            self._indexed_at = self._manifests_mtime() if is_indexed else None
         self._save_count(before + sum(changes))
 
     def _reserved_bytes(self) -> int:
@@ -152,7 +172,8 @@ class SpaceManager:
         missing = self._shortfall_bytes(needed)
         if missing <= 0:
             return
-        arriving = self._refresh_index()
+        self.refresh_index()
+        arriving = self._arriving_contents()
         gone = self._orphaned_contents(arriving)
         freed = sum(gone.values())
         chosen: list[BlobCid] = []
@@ -191,35 +212,32 @@ class SpaceManager:
         """Remove one blob, even if it is pinned. Raises `LocalError` if a program is using it."""
         if self._in_use(cid):
             raise LocalError(f"cannot remove the blob {cid}: a program is using it; wait until it exits")
-        arriving = self._refresh_index()
+        self.refresh_index()
+        arriving, contents = self._arriving_contents(), self._content_sizes.get(cid.hex, ())
         with self.tracking_changes() as changes:
             changes.append(-self._remove_manifest(cid))
-            for key in self._content_sizes.get(cid.hex, ()):
-                if self._references[key] == 1 and key not in arriving:
+            for key in contents:
+                if key not in self._references and key not in arriving:
                     changes.append(-_unlink(self._store.content_path(key)))
 
     def _remove_manifest(self, cid: BlobCid) -> int:
         """Remove a blob's manifest, directory tree and `Hold` records. Return the manifest's size on disk."""
         shutil.rmtree(self._root / "trees" / cid.hex, ignore_errors=True)
         size = _unlink(self._root / "manifests" / cid.hex)
+        self._forget_manifest(cid.hex)
         self._store.holds.write(cid.hex, ())  # last: a blob without holds is not private
         return size
 
-    def _refresh_index(self) -> set[str]:
-        """Update the index of manifests, and return the file contents that running transfers need."""
+    def refresh_index(self) -> None:
+        """Update the index of manifests, if another process has changed them."""
+        if self._manifests_mtime() == self._indexed_at:
+            return
         if len(self._references) > _MAX_INDEXED_CONTENTS:
-            self._content_sizes.clear()
-            self._large_manifests.clear()
-            self._references.clear()
-            self._sessions.clear()
+            for name in list(self._content_sizes):
+                self._forget_manifest(name)
         there = set(os.listdir(self._root / "manifests"))  # noqa: PTH208 - there may be many
-        self._sessions &= there
         for name in self._content_sizes.keys() - there:
-            self._large_manifests.pop(name, None)
-            for key in self._content_sizes.pop(name):
-                self._references[key] -= 1
-                if not self._references[key]:
-                    del self._references[key]
+            self._forget_manifest(name)
         for name in there - self._content_sizes.keys():
             path = self._root / "manifests" / name
             try:
@@ -231,11 +249,26 @@ class SpaceManager:
                     changes.append(-_unlink(path))
                 continue
             self.index_manifest(name, manifest)
+        changed = self._manifests_mtime()
+        self._indexed_at = changed if changed < _MAX_VERSION_NS else None
+
+    def _arriving_contents(self) -> set[str]:
+        """Return the file contents that running transfers need."""
         arriving = set[str]()
         for cid, folder in self._store.incoming_manifests():
             coming = self._store.read_manifest(cid, folder / "manifest")
             arriving.update(() if coming is None else coming.contents())
         return arriving
+
+    def _forget_manifest(self, name: str) -> None:
+        self._store.accounts.note_change(name)
+        self._sessions.pop(name, None)
+        self._with_large_files.discard(name)
+        self._large_manifests.pop(name, None)
+        for key in self._content_sizes.pop(name, ()):
+            self._references[key] -= 1
+            if not self._references[key]:
+                del self._references[key]
 
     def index_manifest(self, name: str, manifest: Manifest) -> None:
         """Add a manifest's contents to the in-memory index. `name` is the manifest's file name."""
@@ -247,40 +280,43 @@ class SpaceManager:
             if (size := len(manifest.encode())) > DISK_BLOCK_BYTES:
                 self._large_manifests[name] = size
             if manifest.session:
-                self._sessions.add(name)
+                self._sessions[name] = None
+            elif max(self._content_sizes[name].values(), default=0) > PIECE_BYTES:
+                self._with_large_files.add(name)
+            self._store.accounts.note_change(name)
 
     def sessions(self) -> frozenset[str]:
         """Return the file names of the manifests that describe saved sessions."""
-        self._refresh_index()
+        self.refresh_index()
         return frozenset(self._sessions)
+
+    def session_count(self) -> int:
+        """Return the number of manifests that describe saved sessions."""
+        self.refresh_index()
+        return len(self._sessions)
 
     def names(self) -> Collection[str]:
         """Return the names of all manifests, as of the last call of `sessions`."""
         return self._content_sizes.keys()
 
-    def sizes(self, names: Iterable[str]) -> dict[str, int]:
-        """Return the merged `charged_sizes` of several blobs."""
-        self._refresh_index()
-        sizes: dict[str, int] = {}
-        for name in names:
-            sizes.update(self._content_sizes.get(name, {}))
-            if name in self._large_manifests:
-                sizes[name] = self._large_manifests[name]
-        return sizes
+    def sizes(self, name: str) -> Mapping[str, int]:
+        """Return a blob's `charged_sizes`, as of the last call of `refresh_index`."""
+        sizes = self._content_sizes.get(name, {})
+        return sizes | {name: self._large_manifests[name]} if name in self._large_manifests else sizes
 
     def contents_unique_to(self, names: Iterable[str]) -> set[str]:
         """Return the content keys of the files that only the given blobs use."""
         named = Counter(key for name in names for key in self._content_sizes.get(name, ()))
         return {key for key, count in named.items() if count == self._references[key]}
 
-    def blobs_with_larger_files(self, size: int, excluded: Collection[str]) -> list[BlobCid]:
-        """Return the blobs that contain a file larger than `size` bytes, skipping the blobs in `excluded`."""
-        self._refresh_index()
-        return [
-            BlobCid.from_hex(name)
-            for name, sizes in self._content_sizes.items()
-            if max(sizes.values(), default=0) > size and name not in excluded
-        ]
+    def blobs_with_reusable_pieces(self, excluded: Collection[str]) -> list[BlobCid]:
+        """Return the blobs that contain a file of several pieces, skipping the blobs in `excluded`.
+
+        Every saved session has such files, so only the last few sessions are included.
+        """
+        self.refresh_index()
+        names = chain(self._with_large_files, islice(reversed(self._sessions), _MAX_REUSED_SESSIONS))
+        return [BlobCid.from_hex(name) for name in names if name not in excluded]
 
     def _least_recently_used(self) -> list[BlobCid]:
         """Return the blobs, least recently used first."""

@@ -42,6 +42,7 @@ from wetware.services.blobs.core.blob_cid import DIGEST_SIZE, BlobCid
 from wetware.services.blobs.core.manifest import MAX_BATCH_BYTES, Manifest
 from wetware.services.blobs.holds import STORE_REFERENCE_LABEL, HoldFiles
 from wetware.services.blobs.space import DISK_BLOCK_BYTES, SpaceManager, charged_sizes
+from wetware.services.blobs.usage import UsageCounter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -101,6 +102,7 @@ class BlobStore:
     Attributes:
         root: the folder, with all symbolic links resolved.
         space: counts the used bytes, and evicts blobs.
+        accounts: counts the bytes that each account retains.
         incoming: this process's transfers, by CID.
 
     Raises:
@@ -111,7 +113,8 @@ class BlobStore:
         self.root = private_directory(root, variable="WW_DATA", readable=False)
         self.incoming: dict[BlobCid, IncomingBlob] = {}
         self._manifest_cache: OrderedDict[BlobCid, Manifest] = OrderedDict()
-        self.holds = HoldFiles(self.root)
+        self.accounts = UsageCounter(self)
+        self.holds = HoldFiles(self.root, self.accounts.note_change)
         with self.locked():
             self._check_format()
         self.space = SpaceManager(self, max_bytes)
@@ -247,6 +250,11 @@ class BlobStore:
         with self.locked():
             return self.space.sessions()
 
+    def session_count(self) -> int:
+        """Return the number of blobs that are saved sessions."""
+        with self.locked():
+            return self.space.session_count()
+
     def cids(self) -> list[BlobCid]:
         """Return the CIDs of the complete blobs, sorted by digest."""
         found = []
@@ -375,14 +383,7 @@ class BlobStore:
         """Return the bytes that each account stores. Content shared by an account's blobs is counted once."""
         with self.locked():
             owners = {hold.owner for holds in self.holds.all().values() for hold in holds}
-            return {owner: sum(self.space.sizes(self._blobs_retained_by(owner)).values()) for owner in owners}
-
-    def _blobs_retained_by(self, owner: str) -> list[str]:
-        return [
-            name
-            for name, holds in self.holds.all().items()
-            if any(hold.owner == owner and hold.kind != "cached" for hold in holds)
-        ]
+            return {owner: self.accounts.of(owner).size for owner in owners}
 
     def check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
         """Raise `LimitError` if keeping this blob would take the owner beyond `limit` bytes."""
@@ -390,12 +391,11 @@ class BlobStore:
             self._check_limit(owner, cid, manifest, limit)
 
     def _check_limit(self, owner: str, cid: BlobCid, manifest: Manifest, limit: int) -> None:
-        kept = self._blobs_retained_by(owner)
+        account = self.accounts.of(owner)
+        kept, used = account.blobs, account.size
         if cid.hex in kept:  # not an addition, even if the account is over its limit
             return
-        sizes = self.space.sizes(kept)
-        used = sum(sizes.values())
-        added = sum(size for key, size in charged_sizes(cid.hex, manifest).items() if key not in sizes)
+        added = account.growth(charged_sizes(cid.hex, manifest))
         if used + added > limit:
             raise LimitError(
                 f"an account may keep {format_size(limit)} of blobs on this node; yours has "

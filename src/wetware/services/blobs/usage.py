@@ -1,0 +1,100 @@
+"""Counts the blobs and bytes that each account retains in a blob store.
+
+Invariants:
+
+1. A content that several of an account's blobs share is counted once.
+2. The cost of a call does not grow with the number of blobs: only changed blobs are counted again. All are
+   counted again after another process has changed a hold.
+
+Callers must hold the store's lock.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.services.blobs.core.access import Hold
+    from wetware.services.blobs.store import BlobStore
+
+__all__ = ["AccountUsage", "UsageCounter"]
+
+_MAX_PENDING_BLOBS: Final = 4096
+
+
+@dataclass(slots=True)
+class AccountUsage:
+    """The storage that one account retains.
+
+    Attributes:
+        blobs: The digests of its blobs.
+        contents: The number of those blobs that list a content, by the keys of `charged_sizes`.
+        size: The total size of the contents in bytes.
+    """
+
+    blobs: set[str] = field(default_factory=set)
+    contents: Counter[str] = field(default_factory=Counter)
+    size: int = 0
+
+    def add(self, name: str, sizes: Mapping[str, int]) -> None:
+        """Count a blob, given its digest and its `charged_sizes`."""
+        self.blobs.add(name)
+        self.size += self.growth(sizes)
+        self.contents.update(sizes.keys())
+
+    def remove(self, name: str, sizes: Mapping[str, int]) -> None:
+        """Undo `add`."""
+        self.blobs.remove(name)
+        for key in sizes:
+            self.contents[key] -= 1
+            if not self.contents[key]:
+                del self.contents[key]
+        self.size -= self.growth(sizes)
+
+    def growth(self, sizes: Mapping[str, int]) -> int:
+        """Return the bytes that a blob with these `charged_sizes` would add."""
+        return sum(size for key, size in sizes.items() if key not in self.contents)
+
+
+class UsageCounter:
+    """The usage of all accounts in one blob store."""
+
+    def __init__(self, store: BlobStore) -> None:
+        self._store = store
+        self._holds: Mapping[str, Sequence[Hold]] | None = None  # `HoldFiles` replaces it when it reloads
+        self._pending: set[str] = set()
+        self._accounts: dict[str, AccountUsage] = {}
+        self._counted: dict[str, tuple[set[str], Mapping[str, int]]] = {}  # owners and sizes, by digest
+
+    def note_change(self, name: str) -> None:
+        """Record that the holds or the manifest of the blob with this digest have changed."""
+        if len(self._pending) >= _MAX_PENDING_BLOBS:
+            self._pending.clear()
+            self._holds = None
+        self._pending.add(name)
+
+    def of(self, owner: str) -> AccountUsage:
+        """Return an account's usage. The caller must not change it."""
+        self._store.space.refresh_index()
+        if (holds := self._store.holds.all()) is not self._holds:
+            self._holds, self._pending, self._accounts, self._counted = holds, set(holds), {}, {}
+        while self._pending:
+            name = self._pending.pop()
+            self._recount(name, {hold.owner for hold in holds.get(name, ()) if hold.kind != "cached"})
+        return self._accounts.get(owner) or AccountUsage()
+
+    def _recount(self, name: str, owners: set[str]) -> None:
+        former, sizes = self._counted.pop(name, (set(), {}))
+        for owner in former:
+            self._accounts[owner].remove(name, sizes)
+            if not self._accounts[owner].blobs:
+                del self._accounts[owner]
+        if owners:
+            sizes = self._store.space.sizes(name)
+            self._counted[name] = owners, sizes
+            for owner in owners:
+                self._accounts.setdefault(owner, AccountUsage()).add(name, sizes)
