@@ -12,6 +12,7 @@ from guests_fixtures import PYTHON_GUESTS
 
 from wetware import Dir, Node
 from wetware.cli.session import fork
+from wetware.process.reasons import Exited
 
 pytestmark = PYTHON_GUESTS
 
@@ -126,3 +127,91 @@ async def test_forks_of_a_saved_session_keep_its_sqlite_lock_and_get_new_random_
                 assert "locked" in other.stderr
                 assert (await python.run("db.commit()")).ok
         assert len(drawn) == 2
+
+
+DUPLICATES = """
+import fcntl, os, tempfile
+os.chdir(tempfile.mkdtemp() if folder is None else folder)
+first = os.open("a", os.O_RDWR | os.O_CREAT)
+second = os.dup(first)
+third = os.dup(second)
+os.write(first, b"ab"), os.write(second, b"cd"), os.write(first, b"ef")
+seen = [os.lseek(third, 0, os.SEEK_CUR), os.lseek(third, 1, os.SEEK_SET)]
+seen += os.read(first, 2), os.read(second, 1)
+fcntl.flock(first, fcntl.LOCK_EX)
+other = os.open("a", os.O_WRONLY | os.O_APPEND)
+for descriptor in (first, third, second):
+    os.lseek(descriptor, 0, os.SEEK_CUR)
+    os.close(descriptor)
+    try:
+        seen.append(fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB))
+    except BlockingIOError:
+        seen.append("locked")
+copy = os.dup(other)
+os.write(copy, b"gh")
+print(seen, open("a").read(), bool(fcntl.fcntl(copy, fcntl.F_GETFL) & os.O_APPEND))
+"""
+
+
+@pytest.mark.parametrize("folder", [None, "/data"])
+async def test_duplicated_descriptors_share_offset_flags_and_lock(node, tmp_path, folder):
+    result = await node.run(f"folder = {folder!r}{DUPLICATES}", dirs=[Dir(tmp_path, "/data", writable=True)])
+    expected = native_output(f"folder = None{DUPLICATES}", {"TMPDIR": str(tmp_path)})
+    assert result.stdout == expected.decode(), result.stderr
+
+
+async def test_resumed_session_keeps_shared_offsets_and_append_mode(node):
+    opening = """import os
+first = os.open('a', os.O_RDWR | os.O_CREAT)
+second, end = os.dup(first), os.open('a', os.O_WRONLY | os.O_APPEND)
+os.write(first, b'a')"""
+    writing = "os.write(second, b'b'), os.write(first, b'c'), os.write(end, b'd')\nopen('a').read()"
+    async with node.interpreter() as python:
+        await python.run(opening)
+        saved = await python.save()
+    async with node.interpreter(start=saved) as python:
+        assert (await python.run(writing)).value == "abcd"
+
+
+CPU_CLOCKS = """
+import os, threading, time
+def compute(seconds):
+    began = time.thread_time()
+    while time.thread_time() - began < seconds:
+        pass
+def clocks():
+    return time.monotonic(), time.process_time(), time.thread_time(), os.times().user
+before = clocks()
+thread = threading.Thread(target=compute, args=[0.05])
+thread.start()
+thread.join()
+time.sleep(0.1)
+[now - then for now, then in zip(clocks(), before)]
+"""
+
+
+@pytest.mark.parametrize("isolation", ["shared", pytest.param("process", marks=pytest.mark.slow)])
+async def test_cpu_clocks_count_neither_waiting_nor_other_threads(node, isolation):
+    elapsed, process, thread, user = (await node.run(CPU_CLOCKS, isolation=isolation)).value
+    assert thread > 0
+    assert thread + 0.049 <= process <= elapsed - 0.09
+    assert 0.05 <= user <= elapsed - 0.09
+
+
+async def test_cpu_clock_continues_in_a_resumed_session(node):
+    async with node.interpreter() as python:
+        before = (await python.run("import time\nsum(range(200_000))\ntime.process_time()")).value
+        saved = await python.save()
+    async with node.interpreter(start=saved) as python:
+        assert (await python.run("time.process_time()")).value > before
+
+
+async def test_source_that_overflows_the_parser_is_not_reported_as_the_memory_limit(node, tmp_path):
+    source = "-" * 10_000 + "1"
+    async with node.interpreter() as python:
+        results = [await python.run(source), await node.run(source)]
+    for result in results:
+        assert result.reason == Exited(1)
+        assert "nested too deeply" in result.stderr
+    (tmp_path / "nested.py").write_text(source)
+    assert await (await node.spawn(tmp_path / "nested.py")).monitor() == Exited(1)

@@ -330,4 +330,4 @@ with ThreadPoolExecutor() as pool:
     result = await node.run(PRELUDE + source)
     expected = ["[] [([1], True), ([1], True)] True", "BrokenProcessPool", "ValueError", "True"]
     assert result.stdout.splitlines() == expected, result.stderr
-    assert "the state of `random`, the working directory and `sys.stdout`" in result.stderr
+    assert "global variables, `os.environ` and `sys.stdout`" in result.stderr

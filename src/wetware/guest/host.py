@@ -31,6 +31,10 @@ if TYPE_CHECKING:
         def prepare_rest(self) -> str: ...
         def disown(self) -> None: ...
         def disk_space(self, path: str) -> str: ...
+        def duplicate(self, descriptor: int) -> int: ...
+        def appends(self, descriptor: int) -> bool: ...
+        def process_cpu(self) -> int: ...
+        def thread_cpu(self) -> int: ...
 
     class _Threads:
         def yield_turn(self) -> None: ...
@@ -38,6 +42,10 @@ if TYPE_CHECKING:
         def run_alone(self, alone: bool) -> None: ...
         def count(self) -> int: ...
         def describe(self, names: str) -> None: ...
+        def new_context(self) -> int: ...
+        def enter_context(self, context: int) -> int: ...
+        def make_private(self, context: int, address: int, size: int) -> bool: ...
+        def release_context(self, context: int) -> None: ...
 
     _host = _Host()
     _threads = _Threads()
@@ -57,26 +65,34 @@ __all__ = [
     "STDIN",
     "STDIN_READABLE",
     "WRITABLE",
+    "appends",
     "changed_files",
     "code",
     "describe_threads",
     "disk_space",
     "disown",
+    "duplicate",
     "end",
+    "enter_context",
     "exchange",
     "files",
     "forget_directories",
+    "make_private",
+    "new_context",
     "prepare_rest",
     "print_bytes",
     "print_files",
+    "process_cpu_ns",
     "put_file",
     "read",
     "read_input",
     "read_request",
+    "release_context",
     "run_alone",
     "serve",
     "set_interrupt_signal",
     "thread_count",
+    "thread_cpu_ns",
     "wait",
     "wake_loop",
     "write",
@@ -233,6 +249,29 @@ def disown() -> None:
     _host.disown()
 
 
+def duplicate(descriptor: int) -> int:
+    """Return a new descriptor for the same open file. Raises `OSError`."""
+    new = _host.duplicate(descriptor)
+    if new < 0:
+        raise OSError(-new, os.strerror(-new))
+    return new
+
+
+def appends(descriptor: int) -> bool:
+    """Return whether a descriptor is in append mode."""
+    return _host.appends(descriptor)
+
+
+def process_cpu_ns() -> int:
+    """Return the CPU time of this process in nanoseconds."""
+    return _host.process_cpu()
+
+
+def thread_cpu_ns() -> int:
+    """Return the CPU time of the calling thread in nanoseconds."""
+    return _host.thread_cpu()
+
+
 def yield_turn() -> None:
     """Yield to all other runnable threads."""
     _threads.yield_turn()
@@ -256,3 +295,26 @@ def thread_count() -> int:
 def describe_threads(names: str) -> None:
     """Send the host the names of the running threads, for its error message if it refuses a snapshot."""
     _threads.describe(names.encode(errors="replace").decode())
+
+
+def new_context() -> int:
+    """Create a context with a copy of the working directory. Raises `MemoryError`."""
+    if not (context := _threads.new_context()):
+        raise MemoryError
+    return context
+
+
+def enter_context(context: int) -> int:
+    """Move the calling thread into a context, or out of any for 0. Return its previous context."""
+    return _threads.enter_context(context)
+
+
+def make_private(context: int, address: int, size: int) -> None:
+    """Give a context its own copy of a range of memory. Raises `MemoryError`."""
+    if not _threads.make_private(context, address, size):
+        raise MemoryError
+
+
+def release_context(context: int) -> None:
+    """Give up a context, which is freed once no thread uses it."""
+    _threads.release_context(context)

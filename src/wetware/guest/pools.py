@@ -4,7 +4,8 @@ Invariants:
 
 1. Functions, arguments and results are pickled, as between processes. So a worker cannot change its caller's
    arguments, and what cannot be pickled fails as it does on Linux.
-2. The state of the process is shared, and nothing runs in parallel. The first such pool warns about both.
+2. Each worker has its own working directory and random numbers (`worker_state.py`). All other state of the
+   process is shared, and nothing runs in parallel. The first such pool warns about both.
 3. A pool has threads only while it needs them, so a session with an idle pool can be saved (`threads.py`).
 4. A running call cannot be stopped. `terminate` discards the calls that have not started.
 """
@@ -23,6 +24,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from wetware.guest.worker_state import WorkerState
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
@@ -32,7 +35,7 @@ MAX_QUEUED_CALLS: Final = 1000
 """How far a pool reads ahead in an iterable, which may be endless."""
 NOT_PARALLEL_MESSAGE: Final = (
     "a guest cannot start processes, so this pool's workers are threads: nothing runs in parallel, and the "
-    "workers share global variables, the state of `random`, the working directory and `sys.stdout`"
+    "workers share global variables, `os.environ` and `sys.stdout`"
 )
 
 _has_warned: Final = threading.Event()
@@ -52,27 +55,33 @@ def _set_handler_unless_worker(number: int, handler: object, /) -> object:
 
     Pool workers receive no signals, so for them this function only returns the current handler.
     """
-    if hasattr(_this_thread, "is_worker"):
+    if hasattr(_this_thread, "state"):
         return _signals.getsignal(number)
     return _set_signal_handler(number, handler)
 
 
-def _worker_setup(initializer: Callable[..., object] | None, initargs: Iterable[Any]) -> Callable[[], None]:
-    """Return the function that makes a new thread a worker of a process pool.
+class _WorkerSetup:
+    """A function that makes a new thread a worker of a process pool.
 
     Each worker gets its own copy of `initargs`, except for those that cannot be pickled, such as locks.
+
+    Attributes:
+        directory: The working directory in which the next worker starts.
     """
-    if initializer is not None and not callable(initializer):
-        raise TypeError("initializer must be a callable")
-    _signals.signal = _set_handler_unless_worker  # not `signal.signal`, which may be the initializer itself
-    getters = [] if initializer is None else [_copier(each) for each in initargs]
 
-    def set_up() -> None:
-        _this_thread.is_worker = True
-        if initializer is not None:
-            initializer(*(get() for get in getters))
+    def __init__(self, initializer: Callable[..., object] | None, initargs: Iterable[Any]) -> None:
+        if initializer is not None and not callable(initializer):
+            raise TypeError("initializer must be a callable")
+        _signals.signal = _set_handler_unless_worker  # not `signal.signal`, which may be the initializer
+        self._initializer = initializer
+        self._getters = [] if initializer is None else [_copier(each) for each in initargs]
+        self.directory = os.getcwd()  # noqa: PTH109 - avoids importing pathlib
 
-    return set_up
+    def __call__(self) -> None:
+        _this_thread.state = state = WorkerState(self.directory)
+        if self._initializer is not None:
+            with state.entered():
+                self._initializer(*(get() for get in self._getters))
 
 
 def _copier(value: object) -> Callable[[], object]:
@@ -84,8 +93,10 @@ def _copier(value: object) -> Callable[[], object]:
 
 def _call_pickled(content: bytes) -> Any:
     """Call a pickled function with its arguments, and return a copy of the result."""
-    function, arguments, named = pickle.loads(content)  # noqa: S301 - pickled by this process
-    return pickle.loads(pickle.dumps(function(*arguments, **named)))  # noqa: S301 - as above
+    with _this_thread.state.entered():  # the pool's callbacks also run in this thread, but outside its state
+        function, arguments, named = pickle.loads(content)  # noqa: S301 - pickled by this process
+        result = pickle.dumps(function(*arguments, **named))
+    return pickle.loads(result)  # noqa: S301 - as above
 
 
 class ProcessPoolExecutor(ThreadPoolExecutor):
@@ -104,7 +115,8 @@ class ProcessPoolExecutor(ThreadPoolExecutor):
     ) -> None:
         del mp_context, max_tasks_per_child
         size = (os.cpu_count() or 1) if max_workers is None else max_workers
-        super().__init__(size, "ProcessPoolExecutor", _worker_setup(initializer, initargs))
+        self._setup = _WorkerSetup(initializer, initargs)
+        super().__init__(size, "ProcessPoolExecutor", self._setup)
         _warn_once(2)
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
@@ -115,6 +127,7 @@ class ProcessPoolExecutor(ThreadPoolExecutor):
             failed: Future[Any] = Future()
             failed.set_exception(error)
             return failed
+        self._setup.directory = os.getcwd()  # noqa: PTH109 - workers start on demand, as on Linux
         return super().submit(_call_pickled, content)
 
     def terminate_workers(self) -> None:
@@ -316,7 +329,7 @@ class _PoolMethods:
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
         if self._wrap_exception:
-            initializer, initargs = _worker_setup(initializer, initargs), ()
+            initializer, initargs = _WorkerSetup(initializer, initargs), ()
         workers = Workers(
             size, "PoolWorker", None if initializer is None else partial(initializer, *initargs)
         )

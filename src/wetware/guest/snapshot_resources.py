@@ -58,6 +58,7 @@ class _File(NamedTuple):
     inode: int
     lock: int
     blocking: bool
+    number: int  # the host's number for the open file, which duplicates share
 
 
 _files: Final[list[_File]] = []
@@ -88,11 +89,11 @@ def record_open_resources() -> Collection[str]:
         if not is_socket and (found := json.loads(file_control.command(descriptor, "describe"))):
             path, reads, writes, lock, blocking = found
             flags = os.O_RDWR if reads and writes else os.O_WRONLY if writes else os.O_RDONLY
-            is_pipe = stat.S_ISFIFO(state.st_mode)
-            if is_pipe or (object_ is not None and "a" in object_.mode):
+            if host.appends(descriptor):
                 flags |= os.O_APPEND
-            offset = 0 if is_pipe else os.lseek(descriptor, 0, os.SEEK_CUR)
-            _files.append(_File(descriptor, f"/{path}", flags, offset, state.st_ino, lock, blocking))
+            offset = 0 if stat.S_ISFIFO(state.st_mode) else os.lseek(descriptor, 0, os.SEEK_CUR)
+            number = int(file_control.command(descriptor, "number"))
+            _files.append(_File(descriptor, f"/{path}", flags, offset, state.st_ino, lock, blocking, number))
         elif is_socket:
             _lost[descriptor] = "a connection"
         elif not stat.S_ISDIR(state.st_mode):
@@ -130,11 +131,13 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
     wanted = {file.descriptor: file for file in files}
     last, descriptor = max((*wanted, *_lost_files), default=0), 0
     spare: set[int] = set()
+    reopened: dict[int, int] = {}  # a descriptor for each open file, by its former number in the host
     while descriptor < last:
         descriptor = file_control.open_special("lost")  # this takes the lowest free number
         if (file := wanted.get(descriptor)) is not None:
             os.close(descriptor)
-            if _try_reopen(file):
+            if _try_reopen(file, reopened.get(file.number)):
+                reopened[file.number] = descriptor
                 del wanted[descriptor]
                 continue
             file_control.open_special("lost")
@@ -145,18 +148,20 @@ def _reopen(files: Collection[_File]) -> tuple[set[int], list[_File]]:
     return spare, list(wanted.values())
 
 
-def _try_reopen(file: _File) -> bool:
+def _try_reopen(file: _File, duplicate_of: int | None) -> bool:
     try:
+        if duplicate_of is not None:
+            host.duplicate(duplicate_of)
+            return True
         descriptor = os.open(file.path, file.flags)
     except OSError:
         return False
-    if file.offset and not file.flags & os.O_APPEND:
+    if file.offset:
         os.lseek(descriptor, file.offset, os.SEEK_SET)
     if not file.blocking:
         os.set_blocking(descriptor, False)
     if file.lock != file_control.UNLOCKED:
-        with contextlib.suppress(BlockingIOError):  # a duplicate of this descriptor has it already
-            file_control.command(descriptor, "flock", file.lock)
+        file_control.command(descriptor, "flock", file.lock)
     return True
 
 

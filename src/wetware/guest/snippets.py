@@ -39,7 +39,7 @@ from wetware.guest.relay import RELAYS, Relay
 from wetware.guest.runner import preload, time_zone
 from wetware.guest.runner.ending import end_program, flush_files
 from wetware.guest.runner.output import flush_output, open_output
-from wetware.guest.runner.report import report, restore_reserve
+from wetware.guest.runner.report import is_out_of_memory, report, restore_reserve
 from wetware.guest.session import granted
 
 if TYPE_CHECKING:
@@ -308,7 +308,7 @@ class _SnippetRunner:
             return {
                 "failed": True,
                 "interrupted": interruption.happened,
-                "starved": isinstance(error, MemoryError),
+                "starved": is_out_of_memory(error),
             }
         finally:
             interruption.active = False
@@ -505,7 +505,7 @@ def main() -> None:
     except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
         _print_traceback(error, request["name"])
         end = SystemExit(1)
-        if isinstance(error, MemoryError | KeyboardInterrupt):  # these have their own exit codes
+        if is_out_of_memory(error) or isinstance(error, KeyboardInterrupt):  # they have their own exit codes
             sys.excepthook = lambda *_: None  # the traceback is already printed
             end = MemoryError() if isinstance(error, MemoryError) else KeyboardInterrupt()
     runner.end()

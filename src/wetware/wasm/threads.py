@@ -71,11 +71,12 @@ class Thread:
         sleeping: Whether that call waits for nothing but the deadline.
         parked_at: The address on which it is parked, or None.
         notified: Whether another thread has asked to wake up this thread's event loop.
+        cpu_ns: Its CPU time in nanoseconds, up to the last switch to another thread.
     """
 
     __slots__ = (
         *("attributes", "charged_bytes", "child", "creator", "deadline", "has_memory", "identifier"),
-        *("notified", "parked_at", "sleeping", "started"),
+        *("cpu_ns", "notified", "parked_at", "sleeping", "started"),
     )
 
     def __init__(self, identifier: int, creator: Thread | None = None, charged_bytes: int = 0) -> None:
@@ -90,6 +91,7 @@ class Thread:
         self.sleeping = False
         self.parked_at: int | None = None
         self.notified = False
+        self.cpu_ns = 0
 
 
 class Threads:
@@ -115,6 +117,8 @@ class Threads:
         self.exclusive: Thread | None = None
         self.names = ""
         self._others: set[Thread] = set()
+        self._last_run = self.main  # `current` also changes while blocked calls are retried
+        self._switched_at_ns = 0  # the process's CPU time when that thread's turn began
         self._is_running = True  # whether the loaded thread continues before any other
         self._is_idle = False  # whether the process is between two snippets
         self._is_yielding = False
@@ -205,6 +209,10 @@ class Threads:
             thread.notified = True
             if thread.parked_at is None and not thread.sleeping:
                 self._make_ready(thread)
+
+    def thread_cpu_ns(self) -> int:
+        """Return the CPU time of the running thread, in nanoseconds."""
+        return self._last_run.cpu_ns + self._fiber.cpu_now_ns() - self._switched_at_ns
 
     def claim_memory(self) -> bool:
         """Return whether the current thread's store may be given the shared memory.
@@ -333,6 +341,10 @@ class Threads:
             return False
         self._ready.remove(thread)
         self._cancel_yield()
+        if thread is not self._last_run:
+            now = self._fiber.cpu_now_ns()
+            self._last_run.cpu_ns += now - self._switched_at_ns
+            self._last_run, self._switched_at_ns = thread, now
         self._load(thread)
         self._is_running = True
         return True

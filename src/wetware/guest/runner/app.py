@@ -141,6 +141,7 @@ import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.guest import host, loop, threads  # noqa: E402
 from wetware.guest.runner import (  # noqa: E402
+    cpu_clocks,
     extensions,
     heap,
     hints,
@@ -155,7 +156,7 @@ from wetware.guest.runner.ending import end_program  # noqa: E402
 from wetware.guest.runner.module_compiler import MAGIC  # noqa: E402
 from wetware.guest.runner.output import flush_output, open_output  # noqa: E402
 from wetware.guest.runner.package_patches import ADAPTED_STANDARD, MODULE_PATCHES  # noqa: E402
-from wetware.guest.runner.report import report, watch_warnings  # noqa: E402
+from wetware.guest.runner.report import is_out_of_memory, report, watch_warnings  # noqa: E402
 
 _HERE_IN_TRACEBACKS = _collect.__code__.co_filename
 _INTERRUPTED_EXIT_CODE = 130
@@ -167,6 +168,7 @@ _ON_REQUEST = b"\0"
 
 loop.install()
 watch_warnings()
+cpu_clocks.install()
 key_derivation.install()
 os_functions.install()
 threads.install()
@@ -416,7 +418,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
     except SystemExit as end:
         code = _exit_code(end)
     except BaseException as error:  # noqa: BLE001 - a program may raise anything
-        code, out_of_memory = 1, isinstance(error, MemoryError)
+        code, out_of_memory = 1, is_out_of_memory(error)
         if isinstance(error, KeyboardInterrupt):
             code = _INTERRUPTED_EXIT_CODE
         report(error, _loaded_programs[0].files, _HERE_IN_TRACEBACKS)

@@ -23,7 +23,7 @@ from types import TracebackType
 from wetware.base.package_extras import EXTRAS
 from wetware.errors import LocalError
 
-__all__ = ["AWAIT_HINT", "hint", "set_audience"]
+__all__ = ["AWAIT_HINT", "hint", "is_parser_overflow", "set_audience"]
 
 AWAIT_HINT = "a coroutine runs only where it is awaited: await it, or asyncio.run(main()) at the top"
 
@@ -219,6 +219,7 @@ _SQLITE_HINTS = {
     "file is not a database": "a guest cannot open a database in WAL mode: if this is one, run "
     "`PRAGMA journal_mode=DELETE` on it outside the sandbox",
 }
+_PARSER_OVERFLOW_MESSAGE = "Parser stack overflowed - Python source too complex to parse"
 _INTEGER_OVERFLOW_PATTERN = re.compile(r"C (ssize_t|long)\b|index-sized integer")
 
 
@@ -403,6 +404,16 @@ def _word_size_hint(error: BaseException, _files: Collection[str]) -> str | None
     )
 
 
+def is_parser_overflow(error: BaseException) -> bool:
+    """Return whether an exception is the `MemoryError` by which CPython rejects deeply nested source code."""
+    return type(error) is MemoryError and error.args == (_PARSER_OVERFLOW_MESSAGE,)
+
+
+def _nesting_hint(error: BaseException, _files: Collection[str]) -> str | None:
+    advice = "the source code is nested too deeply, and more memory will not help: split the statement"
+    return advice if is_parser_overflow(error) else None
+
+
 def _scrypt_hint(error: BaseException, files: Collection[str]) -> str | None:
     missing = isinstance(error, AttributeError) and "'hashlib' has no attribute 'scrypt'" in str(error)
     return _for_audience(_SCRYPT_HINTS, files) if missing else None
@@ -502,6 +513,7 @@ _RULES: tuple[Callable[[BaseException, Collection[str]], str | None], ...] = (
     _signal_hint,
     _scrypt_hint,
     _word_size_hint,
+    _nesting_hint,
     _input_hint,
     _network_hint,
     _database_hint,

@@ -17,31 +17,18 @@ from wetware.guest.runner.file_control import command, open_special
 
 __all__ = ["MODULE_PATCHES", "install", "restore_umask"]
 
-REOPEN_PATH: Final = "./."
-"""The special path, relative to an open file, that makes the host reopen it (`wasi2/filesystem.py`)."""
 _BLOCK_BYTES: Final = 512
 _DEFAULT_UMASK: Final = 0o022
 _C_LOCALES: Final = frozenset({"c", "posix", "c.utf-8", "c.utf8"})
 _wasi_open, _wasi_mkdir, _wasi_access, _wasi_set_blocking = os.open, os.mkdir, os.access, os.set_blocking
 
 
-def _duplicate(fd: int, /) -> int:
-    """Emulate `os.dup` for files and pipes.
-
-    The new descriptor starts at the same file offset, but the two descriptors do not share their offset
-    afterwards.
-    """
-    mode = os.fstat(fd).st_mode
-    if stat.S_ISFIFO(mode):
-        new = _wasi_open(REOPEN_PATH, os.O_RDWR | os.O_APPEND, dir_fd=fd)
-        _wasi_set_blocking(new, os.get_blocking(fd))
-        return new
-    if not stat.S_ISREG(mode):
+def dup(fd: int, /) -> int:
+    """Return a new descriptor for a file or a pipe. The two descriptors share their offset and flags."""
+    mode = os.fstat(fd := operator.index(fd)).st_mode
+    if not stat.S_ISREG(mode) and not stat.S_ISFIFO(mode):
         raise OSError(errno.ENOTSUP, "a guest can duplicate only the descriptors of regular files and pipes")
-    offset = os.lseek(fd, 0, os.SEEK_CUR)
-    new = os.open(REOPEN_PATH, os.O_RDWR, dir_fd=fd)
-    os.lseek(new, offset, os.SEEK_SET)
-    return new
+    return host.duplicate(fd)
 
 
 def _root_id() -> int:
@@ -174,7 +161,7 @@ MODULE_PATCHES: Final = {"getpass": _default_user, "locale": _warn_about_locales
 def install() -> None:
     """Add this module's emulated functions to the `os` module."""
     system: Any = os
-    system.dup = _duplicate
+    system.dup = dup
     system.getuid = system.geteuid = system.getgid = system.getegid = _root_id
     system.statvfs = _statvfs
     system.umask, system.pipe, system.set_blocking = umask, pipe, set_blocking

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import sys
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest import display
@@ -78,6 +79,12 @@ def _disable_fault_handler(module: ModuleType) -> None:
         vars(module).pop(f"pytest_{hook}", None)
 
 
+def _separate_worker_generators(module: ModuleType) -> None:
+    """Give the workers of existing process pools their own generators of `numpy.random`."""
+    if (workers := sys.modules.get("wetware.guest.worker_state")) is not None:
+        workers.separate_numpy_generators(module)
+
+
 def _pool_on_threads(module: ModuleType) -> None:
     """Make `multiprocessing.Pool` run on threads."""
     from wetware.guest.pools import adapt_pool
@@ -107,6 +114,7 @@ MODULE_PATCHES: Final[dict[str, Callable[[Any], object]]] = {
     "anyio._backends._asyncio": _run_synchronously,
     "numpy": warn_of_32_bit_numpy,
     "numpy.linalg._linalg": raise_failures,
+    "numpy.random": _separate_worker_generators,
     "plotly.io._renderers": _show_plotly,
     "rich.live": _run_on_join("_RefreshThread"),
     "rich.progress": _run_on_join("_TrackThread"),

@@ -17,9 +17,9 @@ import warnings
 from collections.abc import Collection
 from types import TracebackType
 
-from wetware.guest.runner.hints import AWAIT_HINT, hint
+from wetware.guest.runner.hints import AWAIT_HINT, hint, is_parser_overflow
 
-__all__ = ["report", "restore_reserve", "watch_warnings"]
+__all__ = ["is_out_of_memory", "report", "restore_reserve", "watch_warnings"]
 
 _IMPORTLIB_PREFIX = "<frozen importlib"
 _HIDDEN_FILES = (
@@ -33,6 +33,11 @@ _RESERVE_BYTES = 2 << 20
 _reserve = [bytes(_RESERVE_BYTES)]
 
 
+def is_out_of_memory(error: BaseException) -> bool:
+    """Return whether an exception means that an allocation failed."""
+    return isinstance(error, MemoryError) and not is_parser_overflow(error)
+
+
 def report(error: BaseException, files: Collection[str], runner: str, *, advise: bool = True) -> None:
     """Print the exception that ended a program.
 
@@ -42,7 +47,7 @@ def report(error: BaseException, files: Collection[str], runner: str, *, advise:
         runner: The file whose frames are hidden.
         advise: Whether to print a hint, if there is one.
     """
-    if isinstance(error, MemoryError):
+    if is_out_of_memory(error):
         _reserve.clear()
     _trim(error, runner, set())
     if sys.stderr is None:  # Python prints nothing then, but `traceback` would use stdout

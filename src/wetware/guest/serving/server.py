@@ -9,7 +9,7 @@ import sys
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.guest.loop import GuestLoop
-from wetware.guest.runner.report import report
+from wetware.guest.runner.report import is_out_of_memory, report
 from wetware.guest.serving.http import HttpExchange
 from wetware.guest.serving.stream import RequestStream
 from wetware.guest.serving.websocket import SocketExchange
@@ -160,11 +160,11 @@ class _Server:
     async def _handle(self, scope: dict[str, Any], exchange: HttpExchange | SocketExchange) -> None:
         try:
             await self._application(scope, exchange.receive, exchange.send)
-        except MemoryError as error:  # the process cannot be trusted to continue
-            if not self._end.done():
-                self._end.set_exception(error)
         except Exception as error:  # noqa: BLE001 - an error affects only this request
-            report(error, (), __file__, advise=False)
+            if not is_out_of_memory(error):
+                report(error, (), __file__, advise=False)
+            elif not self._end.done():  # the process cannot be trusted to continue
+                self._end.set_exception(error)
         finally:
             exchange.fail()
 

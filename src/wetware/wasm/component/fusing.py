@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from wetware.errors import WetwareError
 from wetware.wasm.component import libc_corrections
+from wetware.wasm.component.duplicates import add_duplicates
 from wetware.wasm.component.index_spaces import (
     ALIAS,
     CANON,
@@ -100,7 +101,7 @@ def fuse(source: bytes, shared: Shared | None = None, gil: GilLayout | None = No
     """Merge a component's linked core modules into one module.
 
     The component is returned unchanged if merging is not possible. The addresses that are needed to link
-    further modules later are stored in `shared`. If `gil` is given, thread support is added to the Python
+    further modules later are stored in `shared`. If `gil` is given, threads and `dup` are added to the Python
     interpreter.
     """
     try:
@@ -221,6 +222,7 @@ class _ComponentMerger:
             if found is not None and not isinstance(found, Lowered) and found.instance in self.merged:
                 self.exports[f"{sort}:{index}"] = Item(self.merged[found.instance], found.name)
         if self.gil is not None:
+            add_duplicates(parts)
             add_threads(parts, self.exports, self.gil)
         return merge(parts, self.exports, self.shared)
 

@@ -23,7 +23,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from wetware.wasm.component import deferred_close
+from wetware.wasm.component import contexts, deferred_close
 from wetware.wasm.component.libc_corrections import LIBC_MODULE_NAMES, OWN_NETWORK_GLOBAL
 from wetware.wasm.engine import wat_to_wasm
 from wetware.wasm.loading.binary import Cursor
@@ -49,9 +49,11 @@ _GIL_BYTES: Final = 160
 _MAX_KEYS: Final = 128
 _EAGAIN, _EDEADLK, _ETIMEDOUT = 6, 16, 73
 
-_FUNCTION, _ARGUMENT, _RESULT, _ENDED, _DETACHED, _STACK, _STACK_SIZE, _SHARED, _KEYS = range(0, 36, 4)
+_FUNCTION, _ARGUMENT, _RESULT, _ENDED, _DETACHED, _STACK, _STACK_SIZE, _SHARED, _CONTEXT, _KEYS = range(
+    0, 40, 4
+)
 """The offsets in a thread's record, whose address is its `pthread_t`."""
-_PAGES, _YIELD_FLAG, _MUTEX_WAITERS, _DESCRIPTORS = range(0, 16, 4)
+_PAGES, _YIELD_FLAG, _MUTEX_WAITERS, _ACTIVE_CONTEXT, _DESCRIPTORS = range(0, 20, 4)
 """The offsets in the record that all threads share."""
 _WAITERS, _CLOCK = 0, 4
 """The offsets in a condition variable. Its clock is 0 if it was initialized statically or at build time."""
@@ -139,6 +141,7 @@ def _thread_switching_wat(state_offset: int) -> str:
         (drop (memory.grow (i32.sub (local.get $pages) (memory.size)))))))
     (func $resume (param $state i32) (param $errno i32)
       (call $catch_up)
+      (call $activate_context)
       (i32.store (call $state_address) (local.get $state))
       (i32.store (call $__errno_location) (local.get $errno)))
 
@@ -157,6 +160,7 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
     )
     return f"""
     (func $release (param $thread i32)
+      (call $release_context (i32.load offset={_CONTEXT} (local.get $thread)))
       (call $free (i32.load offset={_STACK} (local.get $thread)))
       (call $free (local.get $thread)))
 
@@ -187,6 +191,7 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
       (i32.store offset={_FUNCTION} (local.get $thread) (local.get $function))
       (i32.store offset={_ARGUMENT} (local.get $thread) (local.get $argument))
       (i32.store offset={_SHARED} (local.get $thread) (global.get $shared))
+      (i32.store offset={_CONTEXT} (local.get $thread) (call $hold_context (global.get $context)))
       (if (i32.load offset={_STACK} (local.get $thread)) (then
         (i32.store (local.get $out) (local.get $thread))
         (if (call $spawn (local.get $thread) (table.size 0)
@@ -199,12 +204,14 @@ def _thread_lifecycle_wat(gil: GilLayout) -> str:
     (func (export "run-thread") (param $thread i32)
       (global.set $self (local.get $thread))
       (global.set $shared (i32.load offset={_SHARED} (local.get $thread)))
+      (global.set $context (i32.load offset={_CONTEXT} (local.get $thread)))
       (global.set $stack (i32.add
         (i32.load offset={_STACK} (local.get $thread)) (i32.load offset={_STACK_SIZE} (local.get $thread))))
       (call $resume (i32.const 0) (i32.const 0))
       (i32.store offset={_RESULT} (local.get $thread) (call_indirect (param i32) (result i32)
         (i32.load offset={_ARGUMENT} (local.get $thread)) (i32.load offset={_FUNCTION} (local.get $thread))))
       (if (i32.ge_s (global.get $network) (i32.const 0)) (then (call $drop-handle (global.get $network))))
+      (drop (call $enter_context (i32.const 0)))  ;; its context may be freed, so it must not stay active
       ;; No thread runs between here and the return, so the stack can be freed while it is in use.
       (i32.store offset={_ENDED} (local.get $thread) (i32.const 1))
       (call $unpark (local.get $thread) (i32.const -1))
@@ -424,11 +431,13 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
         elif item.name in _ENTRY_POINTS:
             exports[name] = Item(own, item.name)
     python = parts[sources["python"]]
-    environment = python.given
+    environment, libc_environment = python.given, parts[sources["libc"]].given
 
     def resolve_own(module: str, name: str) -> Item:
         if module == "host":
             return Item(-1, int(name))
+        if module == "libc's env":
+            return libc_environment("env", name)
         if module == "allocator":
             return allocators[int(name)]
         return Item(sources[module], name) if module in sources else environment(module, name)
@@ -438,6 +447,8 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
         replaced = (name in _REPLACED_NAMES or name in deferred_close.WRAPPED) and index != sources["libc"]
         if module in LIBC_MODULE_NAMES and (replaced or name == _EXPORT_START):
             return Item(own, name)
+        if module == THREADS_INTERFACE and name in contexts.LINKED_FUNCTIONS:
+            return Item(own, name)
         found = given(module, name)
         return Item(own, _wrapper_name(int(found.name))) if found.part < 0 else found
 
@@ -446,6 +457,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
     text = [
         _imports(),
         deferred_close.imports(),
+        contexts.IMPORTS,
         *(f'(import "host" "{n}" (func $host{n} {each.signature}))' for n, each in host.items()),
         *(
             f'(import "allocator" "{n}" (func $allocator{n} (param i32 i32 i32 i32) (result i32)))'
@@ -455,6 +467,7 @@ def add_threads(parts: list[Part], exports: dict[str, Item], gil: GilLayout) -> 
         _thread_lifecycle_wat(gil),
         _synchronization(gil),
         deferred_close.functions(_DESCRIPTORS),
+        contexts.functions(_ACTIVE_CONTEXT),
         *(_host_wrapper(number, function) for number, function in host.items()),
         *map(_allocator_wrapper, range(len(allocators))),
     ]

@@ -68,7 +68,7 @@ def _write(fiber: Guest, file: int) -> tuple[int, int, int]:
     files, clock = files_of(fiber)
     name = program.name_of(fiber)
     described = layout.encode(
-        layout.Description(name, size, placed, files, clock, fiber.cpu_ns, fiber.limits)
+        layout.Description(name, size, placed, files, clock, fiber.cpu_now_ns(), fiber.limits)
     )
     contents = layout.content_of(files)
     for part in (described, contents):

@@ -13,7 +13,6 @@ Invariants:
    floor is reached, and frees deeply nested containers iteratively.
 3. Every function that compares the stack pointer with those limits has a frame. Otherwise a recursion would
    never move the stack pointer, and would continue until the native stack is exhausted.
-4. Functions and globals are only appended, so no index changes.
 
 Source: CPython 3.14, `Python/ceval.c` and `Include/internal/pycore_tstate.h`; LLVM,
 `WebAssemblyFrameLowering.cpp`.
@@ -23,21 +22,16 @@ from __future__ import annotations
 
 import re
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from wetware.errors import BrokenError
-from wetware.wasm.component.index_spaces import CORE_MODULE, IndexSpaces, section
-from wetware.wasm.engine import wat_to_wasm
-from wetware.wasm.linking.shared_library import GLOBAL, SharedLibrary
+from wetware.wasm.linking.shared_library import GLOBAL
 from wetware.wasm.linking.stack_checks import FLOOR, NO_PARAMETERS_OR_RESULTS, OVERFLOW, floor_check
-from wetware.wasm.loading.binary import Buffer, Cursor, export_entry, leb, signed_leb
+from wetware.wasm.loading.binary import Cursor, export_entry, leb, signed_leb
 from wetware.wasm.loading.merging import STACK
-from wetware.wasm.loading.module import read_module
+from wetware.wasm.python.core_module import CoreModule, assemble
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-__all__ = ["MAX_SEGMENTS", "SEGMENT_BYTES", "with_growing_stack"]
+__all__ = ["MAX_SEGMENTS", "SEGMENT_BYTES", "make_stack_growable"]
 
 SEGMENT_BYTES: Final = 1 << 20
 MAX_SEGMENTS: Final = 3
@@ -53,7 +47,6 @@ _MARGIN_BYTES: Final = 8192
 _EVAL_FRAME_EXPORT: Final = "_PyEval_EvalFrameDefault"
 _INITIALIZE_LIMITS: Final = "_Py_InitializeRecursionLimits"
 
-_FUNCTION_SECTION, _GLOBAL_SECTION, _EXPORT_SECTION, _CODE_SECTION = 3, 6, 7, 10
 _GLOBAL_GET, _GLOBAL_SET, _I32_CONST = b"\x23", b"\x24", b"\x41"
 _LEB: Final = rb"[\x80-\xff]{0,4}[\x00-\x7f]"
 
@@ -97,7 +90,7 @@ _EVAL_FRAME_PROLOGUE_WAT: Final = f"""
 # CPython calls this function when a thread starts, and finds the thread's stack there.
 _INITIALIZE_FLOOR: Final = f"""
     (param $state i32) (local $floor i32)
-    (call {{initialize_limits}} (local.get $state))
+    (call {{original}} (local.get $state))
     (local.set $floor
       (i32.sub (i32.load offset={_HARD_LIMIT} (local.get $state)) (i32.const {_MARGIN_BYTES})))
     ;; A thread state that is created on a segment has the limits of the thread's first stack.
@@ -106,63 +99,45 @@ _INITIALIZE_FLOOR: Final = f"""
       (then (global.set {{floor}} (local.get $floor))))"""
 
 
-def with_growing_stack(component: bytes) -> bytes:
-    """Return the interpreter's component with its largest core module rewritten.
+def make_stack_growable(module: CoreModule) -> None:
+    """Rewrite the interpreter's core module.
 
     Raises:
         BrokenError: The module is not the CPython that this file describes.
     """
-    place = max(filter(None, IndexSpaces(component).modules), key=lambda each: each.end - each.start)
     try:
-        module = _rewrite(component[place.start : place.end])
+        _rewrite(module)
     except (LookupError, ValueError) as error:
         raise BrokenError(f"componentize-py has built a Python with an unknown C stack: {error}") from None
-    return b"".join([component[: place.begin], *section(CORE_MODULE, module), component[place.end :]])
 
 
-def _rewrite(module: bytes) -> bytes:
-    info, interface = read_module(module), SharedLibrary.read("interpreter", module, interface=True)
-    exported = {name: index for name, (_, index) in interface.exports.items()}
-    bodies, first = _bodies(module), len(info.imported_functions)
-    evaluate, initialize = exported[_EVAL_FRAME_EXPORT] - first, exported[_INITIALIZE_LIMITS] - first
-    if any(_I32_CONST + signed_leb(at) not in bodies[initialize] for at in (_TOP, _SOFT_LIMIT, _HARD_LIMIT)):
+def _rewrite(module: CoreModule) -> None:
+    exported, bodies = module.exported, module.bodies
+    evaluate, initialize = exported[_EVAL_FRAME_EXPORT], exported[_INITIALIZE_LIMITS]
+    initializer = bodies[initialize - module.first]
+    if any(_I32_CONST + signed_leb(at) not in initializer for at in (_TOP, _SOFT_LIMIT, _HARD_LIMIT)):
         raise ValueError("the thread state has a different layout")
-    added = first + len(bodies)
     indices = {
         "pointer": exported[STACK],
-        "floor": info.globals,
-        "spare": info.globals + 1,
+        "floor": module.add_global(_mutable_global(0)),
+        "spare": module.add_global(_mutable_global(MAX_SEGMENTS)),
         "malloc": exported["malloc"],
         "free": exported["free"],
-        "evaluate": exported[_EVAL_FRAME_EXPORT],
-        "initialize_limits": added,
-        "continue_on_segment": added + 1,
+        "evaluate": evaluate,
     }
-    frames = _FrameChecks(indices["pointer"], indices["floor"], overflow=added + 2)
-    bodies = [frames.checked(body) for body in bodies]
-    bodies[evaluate] = _prepend(bodies[evaluate], _assemble(_EVAL_FRAME_PROLOGUE_WAT.format(**indices))[1:-1])
-    bodies += [bodies[initialize], _assemble(_CONTINUE_ON_SEGMENT.format(**indices)), OVERFLOW]
-    bodies[initialize] = _assemble(_INITIALIZE_FLOOR.format(**indices))
-    types = (
-        *(interface.functions[initialize], interface.functions[evaluate]),
-        interface.types.index(NO_PARAMETERS_OR_RESULTS),
+    module.add_export(export_entry(FLOOR, GLOBAL, indices["floor"]))
+    overflow = module.add_function(module.interface.types.index(NO_PARAMETERS_OR_RESULTS), OVERFLOW)
+    bodies[:] = map(_FrameChecks(indices["pointer"], indices["floor"], overflow).checked, bodies)
+    indices["continue_on_segment"] = module.add_function(
+        module.type_of(evaluate), assemble(_CONTINUE_ON_SEGMENT.format(**indices))
     )
-    appended = {
-        _FUNCTION_SECTION: [leb(each) for each in types],
-        _GLOBAL_SECTION: [b"\x7f\1" + _I32_CONST + signed_leb(each) + b"\x0b" for each in (0, MAX_SEGMENTS)],
-        _EXPORT_SECTION: [export_entry(FLOOR, GLOBAL, indices["floor"])],
-    }
-    pieces: list[Buffer] = [module[:8]]
-    for each in info.sections:
-        if each.id == _CODE_SECTION:
-            pieces += section(each.id, _vector([leb(len(body)) + body for body in bodies]))
-        elif each.id in appended:
-            cursor, more = Cursor(module, each.content, each.end), appended[each.id]
-            count = leb(cursor.unsigned() + len(more))
-            pieces += section(each.id, b"".join([count, module[cursor.pos : each.end], *more]))
-        else:
-            pieces.append(module[each.start : each.end])
-    return b"".join(pieces)
+    prologue = assemble(_EVAL_FRAME_PROLOGUE_WAT.format(**indices))[1:-1]
+    bodies[evaluate - module.first] = _prepend(bodies[evaluate - module.first], prologue)
+    module.wrap(initialize, _INITIALIZE_FLOOR, indices)
+
+
+def _mutable_global(value: int) -> bytes:
+    return b"\x7f\1" + _I32_CONST + signed_leb(value) + b"\x0b"
 
 
 class _FrameChecks:
@@ -192,22 +167,6 @@ class _FrameChecks:
         copied.unsigned()
         frame = self._check(_MIN_FRAME_BYTES) + self._read + size + b"\x6b" + self._write
         return body[: copied.pos] + frame + body[copied.pos :]
-
-
-def _vector(entries: Sequence[bytes]) -> bytes:
-    return leb(len(entries)) + b"".join(entries)
-
-
-def _bodies(module: bytes) -> list[bytes]:
-    """Return the bodies of a module's functions, each with its local variables."""
-    code = next(each for each in read_module(module).sections if each.id == _CODE_SECTION)
-    cursor = Cursor(module, code.content, code.end)
-    return [module[cursor.skip(cursor.unsigned()) : cursor.pos] for _ in range(cursor.unsigned())]
-
-
-def _assemble(function: str) -> bytes:
-    """Convert a function from the text format to a body. Its indices are not validated."""
-    return _bodies(wat_to_wasm(f"(module (func {function}))".encode()))[0]
 
 
 def _first_instruction(body: bytes) -> int:

@@ -34,14 +34,15 @@ from wetware.wasm.loading.cid import Cid
 from wetware.wasm.loading.merging import Shared
 from wetware.wasm.loading.types import MemoryType, TableType
 from wetware.wasm.python import data_package
-from wetware.wasm.python.c_stack import with_growing_stack
+from wetware.wasm.python.c_stack import make_stack_growable
+from wetware.wasm.python.core_module import CoreModule
 from wetware.wasm.python.immortal import make_immortal
 from wetware.wasm.python.interpreter_addresses import (
     InterpreterAddresses,
     find_gil,
     find_interpreter_addresses,
 )
-from wetware.wasm.python.sqlite_locks import use_posix_locks
+from wetware.wasm.python.sqlite_corrections import correct_sqlite_functions, use_posix_locks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -106,8 +107,10 @@ def write_parts(path: Path, built: bytes, optimize: Callable[[bytes], bytes] | N
     make_immortal(content)
     use_posix_locks(content)
     shared = Shared()
-    fused = fuse(code, shared, GilLayout(*find_gil(content)))
-    source = number_handles(rewrite_with_fast_calls(with_growing_stack(fused)))
+    module = CoreModule(fuse(code, shared, GilLayout(*find_gil(content))))
+    correct_sqlite_functions(module)
+    make_stack_growable(module)
+    source = number_handles(rewrite_with_fast_calls(module.component()))
     if optimize is not None:
         source = optimize(source)
     write_atomically(path.with_suffix(".image"), content)

@@ -116,7 +116,7 @@ class IdleProcessCapture:
             raise LocalError(f"the session cannot be saved: {error}") from None
         self._program, self._name = program, program.name_of(fiber)
         self._files, self._clock = files_of(fiber)
-        self._cpu_ns = fiber.cpu_ns
+        self._cpu_ns = fiber.cpu_now_ns()
         self._memory = program.engine.memories.copy(fiber)
 
     def state(self) -> State:

@@ -51,7 +51,7 @@ __all__ = [
 ]
 
 VERSION: Final = 1
-PROTOCOL_VERSION: Final = 2
+PROTOCOL_VERSION: Final = 3
 DESCRIPTION: Final = "session.json"
 PROGRAM: Final = "program"
 COMPONENT: Final = "interpreter.wasm"

@@ -109,7 +109,7 @@ class Descriptor:
         return cursor
 
     def duplicate(self) -> Descriptor:
-        """Return another descriptor for the same open file, for `os.dup`."""
+        """Return another descriptor for the same open file, for `os.dup` in older saved sessions."""
         files = self.files
         if isinstance(files, FileTree) and files.opened(self.number).node.kind == FILETYPE_FIFO:
             return self.hold()  # so that both have the same `blocking`

@@ -82,6 +82,8 @@ def run(caller: Caller, at: Descriptor, request: str) -> str:
             at.blocking = bool(_number(value, 1))
         case ["access"]:
             return " ".join(sorted(at.flags & {"read", "write"})) or "none"
+        case ["number"]:
+            return str(number)
         case ["describe"]:
             return _describe(at)
         case ["zone", moment, *zone]:

@@ -73,7 +73,7 @@ _ERROR_CODES: Final = (
 """The error codes, in the order of the enum `error-code`."""
 _OPEN_FLAGS: Final = {"create": 1, "directory": 2, "exclusive": 4, "truncate": 8}
 _REOPEN_PATH: Final = "./."
-"""The special path, relative to an open file, that reopens it. Python's `os.dup` uses it."""
+"""The special path, relative to an open file, that reopens it. `os.dup` in older saved sessions uses it."""
 _NANOSECONDS: Final = 1_000_000_000
 _ATIM, _ATIM_NOW, _MTIM, _MTIM_NOW = 1, 2, 4, 8
 

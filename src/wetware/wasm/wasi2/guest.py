@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, QuickFunction
-from wetware.wasm.component.values import option, parameters, s32, text, u32
+from wetware.wasm.component.values import option, parameters, s32, text, u32, u64
 from wetware.wasm.streams.channel import Writer
 from wetware.wasm.streams.inputs import BytesInput
 from wetware.wasm.wasi.abi import CHANNEL, EBADF
@@ -275,6 +275,10 @@ def _disk_space(caller: Caller, path: str) -> str:
     return json.dumps([space.used + free, free])
 
 
+def _thread_cpu_ns(caller: Caller) -> int:
+    return caller.cpu_now_ns() if caller.threads is None else caller.threads.thread_cpu_ns()
+
+
 def _disown(_caller: Caller) -> None:
     """Do nothing. This fallback is reached only if the libc wrappers are not linked in."""
 
@@ -308,4 +312,6 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
     "prepare-rest": ComponentFunction(_prepare_snapshot, text, takes=parameters()),
     "disown": ComponentFunction(_disown),
     "disk-space": ComponentFunction(_disk_space, text, takes=parameters("string")),
+    "process-cpu": QuickFunction(lambda caller: caller.cpu_now_ns(), u64),
+    "thread-cpu": QuickFunction(_thread_cpu_ns, u64),
 }

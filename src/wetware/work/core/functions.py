@@ -75,7 +75,7 @@ ATTEMPTS_PREFIX: Final = "attempts/"
 REGISTERED_PREFIX: Final = "registered/"
 BUILT_IN_NAMES: Final = ("approve", "ask", "expect", "sleep")
 """The helper functions that a durable function can call without importing them."""
-RUNTIME_VERSION: Final = 2
+RUNTIME_VERSION: Final = 3
 """The version of the guest runtime that this node starts functions with."""
 MAX_FUNCTIONS: Final = 10_000
 RESULT_RETENTION_SECONDS: Final = 30 * 86400.0

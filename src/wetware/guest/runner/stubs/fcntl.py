@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import stat
 from typing import Any, Final, NoReturn
 
 LOCK_SH, LOCK_EX, LOCK_NB, LOCK_UN = 1, 2, 4, 8
@@ -58,12 +59,28 @@ def _access_mode(descriptor: int) -> int:
     return {"write": os.O_WRONLY, "read write": os.O_RDWR}.get(access, os.O_RDONLY)
 
 
+def _append_flag(descriptor: int) -> int:
+    from wetware.guest import host  # as in `_file_control`
+
+    is_file = stat.S_ISREG(
+        os.fstat(descriptor).st_mode
+    )  # pipes are opened in append mode (`os_functions.pipe`)
+    return os.O_APPEND if is_file and host.appends(descriptor) else 0
+
+
 def fcntl(fd: Any, cmd: int, arg: Any = 0, /) -> int:
     """Get or set a descriptor's flags. Of the status flags, only `O_NONBLOCK` can be changed."""
     descriptor = _descriptor(fd)
     if cmd == F_GETFL:
-        return _access_mode(descriptor) | (0 if os.get_blocking(descriptor) else os.O_NONBLOCK)
+        return (
+            _access_mode(descriptor)
+            | _append_flag(descriptor)
+            | (0 if os.get_blocking(descriptor) else os.O_NONBLOCK)
+        )
     if cmd == F_SETFL:
+        is_file = stat.S_ISREG(os.fstat(descriptor).st_mode)
+        if is_file and arg & os.O_APPEND and not _append_flag(descriptor):
+            raise OSError(errno.EINVAL, "a guest cannot set O_APPEND on an open file: pass it to os.open")
         os.set_blocking(descriptor, not arg & os.O_NONBLOCK)
     elif cmd in (F_GETFD, F_SETFD):  # a guest cannot execute another program, so the flag has no effect
         os.fstat(descriptor)

@@ -1,0 +1,82 @@
+"""Each worker of a process pool has its own working directory and random numbers, although it is a thread."""
+
+import random
+
+import pytest
+from guests_fixtures import PYTHON_GUESTS
+
+pytestmark = PYTHON_GUESTS
+
+PRELUDE = """
+import multiprocessing, os, random, threading, time
+from concurrent.futures import ProcessPoolExecutor
+from random import random as uniform
+step = threading.Barrier(3).wait  # makes the three workers take turns
+"""
+POOLS = pytest.mark.parametrize("pool", ["multiprocessing.Pool(3)", "ProcessPoolExecutor(3)"])
+
+
+def draws(seed):
+    generator = random.Random(seed)
+    return [[generator.random(), generator.randrange(99), round(generator.gauss(), 9)] for _ in range(3)]
+
+
+@POOLS
+async def test_seeding_in_a_worker_affects_only_that_worker(node, pool):
+    source = f"""{PRELUDE}
+def draws(seed):
+    if seed is not None:
+        random.seed(seed)
+    return [[uniform(), random.randrange(99), round(random.gauss(), 9), step()][:3] for _ in range(3)]
+random.seed(7)
+with {pool} as pool:
+    unseeded, seeded = list(pool.map(draws, [None] * 3)), list(pool.map(draws, range(3)))
+step = int
+len({{each[0][0] for each in unseeded}}), seeded, draws(None)"""
+    result = await node.run(source)
+    assert result.value == [3, [draws(seed) for seed in range(3)], draws(7)], result.stderr
+
+
+@POOLS
+async def test_changing_directory_in_a_worker_affects_only_that_worker_and_its_threads(node, pool):
+    source = f"""{PRELUDE}
+def write(name):
+    os.mkdir(name)
+    os.chdir(name)
+    step()
+    thread = threading.Thread(target=lambda: open("file", "w").close())
+    thread.start()
+    thread.join()
+    return os.getcwd()
+os.chdir("/tmp")
+with {pool} as pool:
+    places = list(pool.map(write, "abc"))
+places, os.getcwd(), [os.listdir(name) for name in "abc"]"""
+    result = await node.run(source)
+    assert result.value == [["/tmp/a", "/tmp/b", "/tmp/c"], "/tmp", [["file"]] * 3], result.stderr
+
+
+async def test_initializer_sets_up_its_worker_and_callbacks_see_the_main_program(node):
+    source = f"""{PRELUDE}
+seen = []
+with multiprocessing.Pool(1, os.chdir, ["/tmp"]) as pool:
+    seen.append(pool.apply_async(os.getcwd, callback=lambda _: seen.append(os.getcwd())).get())
+os.chdir("/tmp"), os.chdir("/")
+seen"""
+    assert (await node.run(source)).value == ["/", "/tmp"]
+
+
+async def test_session_with_an_idle_pool_resumes_with_the_state_of_the_main_program(node):
+    source = f"""{PRELUDE}
+def disturb():
+    random.seed(1)
+    os.chdir("/tmp")
+random.seed(7)
+pool = ProcessPoolExecutor(1)
+pool.submit(disturb).result()"""
+    async with node.interpreter() as python:
+        assert (await python.run(source)).ok
+        saved = await python.save()
+    async with node.interpreter(start=saved) as python:
+        result = await python.run("pool.submit(disturb).result()\nos.getcwd(), random.random()")
+        assert result.value == ["/", random.Random(7).random()], result.stderr
