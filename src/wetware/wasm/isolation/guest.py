@@ -246,7 +246,7 @@ class IsolatedGuest:
         task, files = self._task(passed)
         content, sent = message(messages.TASK, pickle.dumps(task)), 0
         with contextlib.suppress(OSError):  # the worker is already dead, so `lost` will be called
-            sent = socket.send_fds(worker.connection, [content], files)
+            sent = messages.send_with_descriptors(worker.connection, content, files)
         for connection in passed:
             connection.close()
         self._server.begin(content[sent:])

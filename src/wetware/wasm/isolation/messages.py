@@ -10,6 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
+import socket
 import struct
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
@@ -77,6 +78,8 @@ MAX_CHUNK_BYTES: Final = 64 * 1024
 """The maximum number of output bytes in one message."""
 MAX_MESSAGE_BYTES: Final = 256 * 1024
 """The maximum size of any message from a worker."""
+MAX_DESCRIPTORS: Final = 253
+"""The number of descriptors that Linux passes with one write."""
 U32: Final = struct.Struct("<I")
 U64: Final = struct.Struct("<Q")
 _HEADER: Final = struct.Struct("<BI")
@@ -90,6 +93,18 @@ class MessageError(Exception):
 def message(kind: int, content: bytes | bytearray | memoryview = b"") -> bytes:
     """Encode a message."""
     return b"".join((_HEADER.pack(kind, len(content)), content))
+
+
+def send_with_descriptors(connection: socket.socket, content: bytes, files: Sequence[int]) -> int:
+    """Send any number of descriptors with the start of a message. Return the number of bytes sent.
+
+    An interpreter needs one descriptor per native module, which can be more than one write carries.
+    """
+    sent = 0
+    while len(files) > MAX_DESCRIPTORS:
+        sent += socket.send_fds(connection, [content[sent : sent + 1]], files[:MAX_DESCRIPTORS])
+        files = files[MAX_DESCRIPTORS:]
+    return sent + socket.send_fds(connection, [memoryview(content)[sent:]], files)
 
 
 class MessageParser:

@@ -49,8 +49,6 @@ if TYPE_CHECKING:
 __all__ = ["run"]
 
 _RECEIVE_BYTES: Final = 64 * 1024
-_MAX_DESCRIPTORS: Final = 253
-"""The maximum number of descriptors in a message. An interpreter needs one per native module."""
 
 
 class SingleFiberScheduler:
@@ -358,7 +356,7 @@ def receive_task(connection: socket.socket) -> tuple[Task, list[int]]:
     received = messages.MessageParser(max_bytes=1 << 32)
     files: list[int] = []
     while True:
-        content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVE_BYTES, _MAX_DESCRIPTORS)
+        content, descriptors, _, _ = socket.recv_fds(connection, _RECEIVE_BYTES, messages.MAX_DESCRIPTORS)
         if not content:
             os._exit(0)
         files += descriptors

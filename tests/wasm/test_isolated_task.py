@@ -1,0 +1,25 @@
+"""The first message from a node to a worker."""
+
+import os
+import pickle
+import socket
+from pathlib import Path
+
+import pytest
+
+from wetware.wasm.isolation import messages
+from wetware.wasm.isolation.worker import receive_task
+
+
+@pytest.mark.parametrize("count", [1, messages.MAX_DESCRIPTORS, 2 * messages.MAX_DESCRIPTORS + 1])
+def test_worker_receives_every_descriptor_in_order(count):
+    node, worker = socket.socketpair()
+    with node, worker, Path(os.devnull).open("rb") as null, Path(__file__).open("rb") as source:
+        files = [*[null.fileno()] * (count - 1), source.fileno()]
+        content = messages.message(messages.TASK, pickle.dumps("task"))
+        assert messages.send_with_descriptors(node, content, files) == len(content)
+        task, received = receive_task(worker)
+        same = list(map(os.path.sameopenfile, files, received))
+    for descriptor in received:
+        os.close(descriptor)
+    assert (task, same) == ("task", [True] * count)
