@@ -208,19 +208,21 @@ def test_separately_compiled_modules_can_share_tags_and_constants():
     engine.close()
 
 
-def test_only_large_modules_are_compiled_separately():
+@pytest.mark.parametrize(("source", "stores"), [("places", 1), ("other", 6000)])
+def test_only_libraries_and_large_modules_become_separate_units(source, stores):
     """A module of addresses differs per program. A code module is shared, so it is extracted."""
     places = " ".join(
         f'(global (export "place {number:030}") i32 (i32.const {number}))' for number in range(900)
     )
-    code = "(i32.store (i32.const 0) (i32.const 1)) " * 6000
+    code = "(i32.store (i32.const 0) (i32.const 1)) " * stores
     text = f"""(component (core module $places {places})
-      (core module $code (import "places" "place {7:030}" (global i32)) (memory 1) (func (export "f") {code}))
+      (core module $code (import "{source}" "place {7:030}" (global i32))
+        (memory 1) (func (export "f") {code}))
       (core instance $given (instantiate $places))
-      (core instance $made (instantiate $code (with "places" (instance $given))))
+      (core instance $made (instantiate $code (with "{source}" (instance $given))))
       (func (export "run") (canon lift (core func $made "f"))))"""
     units = units_of(wat_to_wasm(text.encode()))
-    assert [len(module) > 40_000 for module in units.modules.values()] == [True]
+    assert list(units.modules) == ["module1"]
     engine = Engine()
     engine.compile_component(units.component).close()
     engine.compile(*units.modules.values()).close()

@@ -1,4 +1,4 @@
-"""Splits an interpreter into compilation units: its larger core modules, and the component around them.
+"""Splits an interpreter into compilation units: its libraries, its large core modules, and the rest.
 
     (import "module1" (core module $module1 …))     ;; replaces the embedded module
 
@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from wetware.wasm.component.index_spaces import IMPORT, Alias, IndexSpaces, section
+from wetware.wasm.linking.layout import ADDRESSES_MODULE
 from wetware.wasm.linking.shared_library import (
     FUNCTION,
     GLOBAL,
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
 __all__ = ["Units", "units_of"]
 
 _MIN_UNIT_BYTES: Final = 32 * 1024
-"""The minimum code size for a module to be compiled as a separate unit."""
+"""The minimum code size for a module other than a library to be compiled as a separate unit."""
 _CORE_TYPE_SECTION: Final = 3
 _MODULE_SORT: Final = 0x11
 
@@ -42,7 +43,7 @@ class Units:
     """The separately compiled units of an interpreter.
 
     Attributes:
-        component: The component, which imports the larger core modules.
+        component: The component, which imports the libraries and the larger core modules.
         modules: Those core modules, by import name.
     """
 
@@ -60,7 +61,7 @@ def units_of(component: Buffer) -> Units:
     modules: dict[str, bytes] = {}
     replaced: dict[int, list[Buffer]] = {}
     for index, place in enumerate(spaces.modules):
-        if place is not None and declared[index].code_bytes >= _MIN_UNIT_BYTES:
+        if place is not None and _is_unit(declared[index]):
             name = f"module{index}"
             kind = _interface(declared[index], contents[index], sorted(used[index]))
             described = b"\1\0" + name_bytes(name) + b"\0" + bytes([_MODULE_SORT]) + leb(len(modules))
@@ -70,6 +71,12 @@ def units_of(component: Buffer) -> Units:
     for place in spaces.sections:
         pieces += replaced.get(place.begin, [data[place.begin : place.end]])
     return Units(b"".join(pieces), modules)
+
+
+def _is_unit(module: SharedLibrary) -> bool:
+    # Even a small library is a unit: otherwise each set of packages would compile it again.
+    is_library = any(each.module == ADDRESSES_MODULE for each in module.imports)
+    return is_library or module.code_bytes >= _MIN_UNIT_BYTES
 
 
 def _used_exports(spaces: IndexSpaces, declared: list[SharedLibrary]) -> dict[int, set[str]]:
