@@ -28,7 +28,6 @@ from wetware.errors import ClosedError, LocalError
 from wetware.raft.core.errors import CompactedError, SnapshotOutOfDateError, UnavailableError
 from wetware.raft.core.messages import (
     EMPTY_CONF_STATE,
-    ENTRY_OVERHEAD,
     ConfState,
     Entry,
     EntryType,
@@ -39,7 +38,7 @@ from wetware.raft.log import snapshots
 from wetware.raft.log.errors import DiskError, LogFullError, LogLockedError
 from wetware.raft.log.files import FileSystem, Lock, OsFileSystem
 from wetware.raft.log.index import EntryIndex
-from wetware.raft.log.records import RECORD_SIZE, Kind, Record
+from wetware.raft.log.records import RECORD_SIZE, Kind, Record, entry_records
 from wetware.raft.log.replay import RecoveredLog, hard_state_record, replay, snapshot_record
 from wetware.raft.log.segments import disk_error
 from wetware.raft.log.snapshots import SnapshotFile
@@ -202,15 +201,7 @@ class DurableLog:
         if high > index.last + 1:
             raise UnavailableError(f"index {high - 1} is past the last entry, {index.last}")
         self._check_open()
-        found: list[Entry] = []
-        size = 0
-        for number in range(low, high):
-            size += index.size(number) + ENTRY_OVERHEAD
-            if size > max_size and found:
-                break
-            entry = index.cached(number)
-            found.append(self._read(number) if entry is None else entry)
-        return found
+        return index.entries(low, high, max_size, self._read)
 
     def _read(self, index: int) -> Entry:
         record = self._segments.read(self._index.location(index), self._index.size(index))
@@ -303,10 +294,7 @@ class DurableLog:
             before = last = snapshot.index
         if entries and entries[0].index <= before:
             entries = entries[before + 1 - entries[0].index :]
-        for position, entry in enumerate(entries):
-            expected = entries[0].index + position
-            if entry.index != expected or expected > last + 1 + position:
-                raise LocalError(f"entry {entry.index} would leave a gap: the log ends at entry {last}")
+        appended = entry_records(entries, last)
         state = self._hard_state if hard_state is None else hard_state
         if state.term:
             # With asynchronous writes, a snapshot may have been taken beyond the queued commit index.
@@ -317,7 +305,7 @@ class DurableLog:
         if state.commit > end:
             raise LocalError(f"commit index {state.commit} is past the last entry, {end}")
         records = self._hard_state_records(state, alone=not entries and snapshot is None)
-        records += [Record(Kind.ENTRY, entry.type, entry.term, entry.index, entry.data) for entry in entries]
+        records += appended
         if entries:
             self._check_size(records)
         return WriteBatch(state, records, entries, snapshot, restores=snapshot is not None)
@@ -402,8 +390,7 @@ class DurableLog:
         locations = step.locations[
             len(step.locations) - len(step.entries) :
         ]  # the entries come last in their batch
-        for entry, place in zip(step.entries, locations, strict=True):
-            self._index.append(entry.index, entry.term, entry.type, len(entry.data), place, entry=entry)
+        self._index.extend(step.entries, locations)
         if step.restores:
             self._drop_segments()
         if step.cleanup_error is not None:

@@ -8,9 +8,13 @@ from __future__ import annotations
 
 from array import array
 from bisect import bisect_left, bisect_right
+from typing import TYPE_CHECKING
 
 from wetware.raft.core.messages import ENTRY_OVERHEAD, Entry, EntryType
 from wetware.raft.log.segments import RecordLocation
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
 
 __all__ = ["EntryIndex"]
 
@@ -89,7 +93,25 @@ class EntryIndex:
             self._cache[index] = entry
             self._cached += size + ENTRY_OVERHEAD
             while self._cached > self._cache_size:
-                self._uncache(next(iter(self._cache)))
+                # Not `next(iter(...))`: it would skip over the slots of all earlier evictions, every time.
+                self._uncache(index + 1 - len(self._cache))
+
+    def extend(self, entries: Sequence[Entry], locations: Sequence[RecordLocation]) -> None:
+        """Add and cache consecutive entries, like `append`."""
+        for entry, location in zip(entries, locations, strict=True):
+            self.append(entry.index, entry.term, entry.type, len(entry.data), location, entry=entry)
+
+    def entries(self, low: int, high: int, max_size: int, read: Callable[[int], Entry]) -> list[Entry]:
+        """Return entries like `Storage.entries`. `read` is called for each one that is not cached."""
+        found: list[Entry] = []
+        size = 0
+        for index in range(low, high):
+            size += self.size(index) + ENTRY_OVERHEAD
+            if size > max_size and found:
+                break
+            entry = self.cached(index)
+            found.append(read(index) if entry is None else entry)
+        return found
 
     def _uncache(self, index: int) -> None:
         self._cached -= len(self._cache.pop(index).data) + ENTRY_OVERHEAD

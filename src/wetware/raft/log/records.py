@@ -35,6 +35,8 @@ from wetware.errors import LocalError
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from wetware.raft.core.messages import Entry
+
 __all__ = [
     "HEADER_SIZE",
     "MARK_SIZE",
@@ -45,6 +47,7 @@ __all__ = [
     "SegmentHeader",
     "StoredRecord",
     "encode_batch",
+    "entry_records",
     "is_later_batch",
     "read_batch",
     "read_record",
@@ -96,6 +99,19 @@ class StoredRecord(NamedTuple):
     prev: int
     batch: int
     last: int
+
+
+def entry_records(entries: Sequence[Entry], last: int) -> list[Record]:
+    """Return the records for entries. Raises `LocalError` if a log that ends at `last` would get a gap."""
+    records: list[Record] = []
+    expected = min(entries[0].index, last + 1) if entries else 0
+    for entry in entries:
+        if entry.index != expected:
+            raise LocalError(f"entry {entry.index} would leave a gap: the log ends at entry {last}")
+        # twice as fast as Record()
+        records.append(tuple.__new__(Record, (Kind.ENTRY, entry.type, entry.term, entry.index, entry.data)))
+        expected += 1
+    return records
 
 
 def encode_batch(

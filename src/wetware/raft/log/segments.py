@@ -229,7 +229,7 @@ class Segments:
             self._failed = disk_error(f"appending to log file {segment_name(newest)!r}", error)
             raise self._failed from error
         self.acknowledge()
-        return [RecordLocation(newest, offset) for offset in offsets]
+        return [tuple.__new__(RecordLocation, (newest, offset)) for offset in offsets]  # twice as fast
 
     def _write(self, records: Sequence[Record], sequence: int) -> list[int]:
         tail = self._tail

@@ -69,6 +69,8 @@ class MemberRuntime:
     Attributes:
         id: the member's id.
         failure: the error that stopped the member, or None.
+        before_responses: called in each turn, after entries were applied and before their callers are
+            answered. Responses that it sends share a write with those.
 
     Raises:
         LocalError: the arguments contradict each other.
@@ -89,6 +91,7 @@ class MemberRuntime:
         self.options = options or Options()
         self.machine: StateMachine = ItemMap() if machine is None else machine
         self.failure: NodeFailedError | None = None
+        self.before_responses: Callable[[], None] = lambda: None
         self._store: Store = MemoryLog() if store is None else store
         if founders and not self._store.last_index():
             if node_id not in founders:
@@ -289,6 +292,7 @@ class MemberRuntime:
             if member.leadership is not self._leadership:
                 self._leadership = member.leadership
                 self._wake_leader_waiters()
+            self.before_responses()
             self._deliver_outcomes()
         except (Exception, SystemExit) as error:  # noqa: BLE001 - invariant 3
             self._fail(error)
