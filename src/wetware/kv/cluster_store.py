@@ -43,7 +43,7 @@ from wetware.kv.store_neighbours import StoreNeighbours
 from wetware.schema.store_capnp import Member_Server
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
     from pathlib import Path
 
     from wetware.capnp.client import Client
@@ -67,6 +67,7 @@ QUORUM_WAIT_SECONDS: Final = 2.0
 """How long a request waits for the quorum to return, since a voter may just be restarting."""
 _POLL_INTERVAL_SECONDS: Final = 0.5
 """The interval between checks of the route to the store, and of its quorum."""
+_RETRY_DELAY_SECONDS: Final = 0.05
 
 log: Final = logging.getLogger("wetware.store")
 
@@ -102,6 +103,7 @@ class ClusterStore:
         self.sessions = sessions
         self.backups = BackupServer(self, blobs)
         self.service.local_engine = self._local_engine
+        self.service.resume_watch = self._resume_watch
         self.service.keep = self.blobs.reference
         self.named: Callable[[int], Client] = _unknown_name
         self._etcd = EtcdAddress.parse(etcd) if etcd else None
@@ -332,7 +334,7 @@ class ClusterStore:
                     elif not await neighbours.any_has_store():
                         return await self.own.open_or_create()
                     continue
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(_RETRY_DELAY_SECONDS)
 
     async def _remote_engine(self, peers: tuple[str, ...]) -> RemoteEngine:
         if self._remote is None or self._remote[0] != peers:
@@ -355,7 +357,7 @@ class ClusterStore:
                 limit = QUORUM_WAIT_SECONDS if isinstance(error, NoMajorityError) else READ_TIMEOUT_SECONDS
                 if self._closing.is_set() or (not forever and loop.time() - started >= limit):
                     raise
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(_RETRY_DELAY_SECONDS)
 
     async def _write(self, change: Callable[[Engine], Awaitable[T]]) -> T:
         loop = asyncio.get_running_loop()
@@ -368,7 +370,7 @@ class ClusterStore:
             except NoMajorityError:  # nothing was sent yet, and this node may have just started
                 if loop.time() >= end:
                     raise
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(_RETRY_DELAY_SECONDS)
         try:
             return await self._await_response(change(engine))
         except (NoMajorityError, OutcomeUnknownError) as error:
@@ -448,8 +450,21 @@ class ClusterStore:
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`. Waits indefinitely, also while the store is unreachable."""
+        return await self._events(prefix, since, self.own.divergences)
+
+    def _resume_watch(self, prefix: str, since: int) -> Coroutine[Any, Any, tuple[list[Event], int]]:
+        """Continue a watch whose replica has just stopped, and may be about to be replaced."""
         divergences = self.own.divergences
 
+        async def resume() -> tuple[list[Event], int]:
+            await asyncio.sleep(_RETRY_DELAY_SECONDS)
+            if self._closing.is_set():  # a read would open the replica again
+                raise BrokenError("this node has stopped")
+            return await self._events(prefix, since, divergences)
+
+        return resume()
+
+    async def _events(self, prefix: str, since: int, divergences: int) -> tuple[list[Event], int]:
         async def events(engine: Engine) -> tuple[list[Event], int]:
             if self.own.divergences != divergences:  # `since` may be a revision of the abandoned history
                 raise CompactedError("this node's replica was replaced: read the items again")

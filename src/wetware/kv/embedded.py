@@ -15,7 +15,7 @@ from time import perf_counter
 from typing import TYPE_CHECKING, Any, Final
 
 from wetware.capnp.wire.builder import MessageBuilder, root_template
-from wetware.errors import BrokenError, OutcomeUnknownError
+from wetware.errors import OutcomeUnknownError
 from wetware.kv.core.entries import (
     NewerEntryError,
     apply,
@@ -28,6 +28,7 @@ from wetware.kv.core.entries import (
     success_revision,
 )
 from wetware.kv.core.keyspace import Keyspace
+from wetware.kv.watches import AwaitedWatch, Watches
 from wetware.raft.core import NO_NODE, EntryType, Snapshot
 from wetware.raft.node import CannotApplyError, RaftNode
 from wetware.raft.node.core.replica import snapshot_head
@@ -71,24 +72,18 @@ class _Machine:
     def __init__(self) -> None:
         self.keyspace = Keyspace()
         self.restored = asyncio.Event()
-        self.waiting: dict[asyncio.Future[None], None] = {}
-        """Futures that complete at the next change."""
+        self.watches = Watches()
 
     def apply(self, item: RaftItem) -> bytes:
         """See `StateMachine.apply`."""
         try:
-            outcome = apply(self.keyspace, item.value)
+            return apply(self.keyspace, item.value)
         except NewerEntryError as error:
             raise CannotApplyError(str(error)) from None
-        self._wake_watchers()
-        return outcome
 
-    def _wake_watchers(self) -> None:
-        if self.waiting:
-            for waiting in self.waiting:
-                if not waiting.done():
-                    waiting.set_result(None)
-            self.waiting.clear()
+    def answer_watches(self) -> None:
+        """Answer the watches that have new events."""
+        self.watches.answer_all(self.keyspace)
 
     def get(self, key: bytes) -> None:
         """Do nothing: reads use the keyspace directly, after a read barrier."""
@@ -118,7 +113,7 @@ class _Machine:
                 keyspace.restore(end.value)
         self.keyspace = keyspace
         self.restored.set()
-        self._wake_watchers()
+        self.answer_watches()
 
 
 def encode_initial_snapshot(state: State) -> bytes:
@@ -198,6 +193,7 @@ class EmbeddedEngine:
 
     Attributes:
         node: the Raft member.
+        watches: the watches that wait for changes of `keyspace`.
     """
 
     def __init__(
@@ -217,6 +213,8 @@ class EmbeddedEngine:
             log.adopt(step)
         self._first_write_index_at_start = _first_write_index(log)
         self.node = RaftNode(member, lookup, machine=self._machine, store=log, options=options)
+        self.node.before_responses = self._machine.answer_watches
+        self.watches = self._machine.watches
 
     @property
     def keyspace(self) -> Keyspace:
@@ -247,9 +245,7 @@ class EmbeddedEngine:
     async def stop(self) -> None:
         """Stop the member; callers that wait for events get a `BrokenError`."""
         await self.node.stop()
-        for waiting in self._machine.waiting:
-            if not waiting.done():
-                waiting.set_exception(BrokenError("this node has stopped"))
+        self.watches.stop()
 
     async def snapshot_bytes(self) -> bytes:
         """Return a snapshot of the applied state, as the initial data of a new store."""
@@ -297,18 +293,12 @@ class EmbeddedEngine:
 
     async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
         """See `Engine.events`."""
-        waiting = self._machine.waiting
-        while True:
-            found, revision = self.keyspace.events(prefix, since)
-            if found:
-                return found, revision
-            since = max(since, revision)  # a lagging member waits until it has caught up
-            changed = asyncio.get_running_loop().create_future()
-            waiting[changed] = None
-            try:
-                await changed
-            finally:
-                waiting.pop(changed, None)
+        watch = AwaitedWatch(prefix, since)
+        self.watches.add(watch, self.keyspace)
+        try:
+            return await watch.future
+        finally:
+            self.watches.discard(watch)
 
     async def grant(self, lease: Lease) -> int:
         """See `Engine.grant`."""

@@ -19,7 +19,7 @@ import asyncio
 import math
 import weakref
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, NoReturn, TypeVar
 
 from wetware.base.metrics import Histogram
 from wetware.base.quota import AccountQuotas, Quota
@@ -30,6 +30,7 @@ from wetware.kv.core.transaction import MAX_PAGE_ITEMS, CompactedError, Lease
 from wetware.kv.embedded import decode_commit_result
 from wetware.kv.transaction_reader import read_transaction
 from wetware.kv.usage import Usage
+from wetware.kv.watch_call import WatchCall
 from wetware.schema.store_capnp import Lease_Server, Store_Server
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from wetware.kv.embedded import EmbeddedEngine
     from wetware.kv.engine import Engine
     from wetware.kv.operations import Operations
+    from wetware.kv.watch_call import ResumeWatch
     from wetware.raft.node.ports import Token
     from wetware.raft.sessions import Answer
     from wetware.schema.store_capnp import Transaction as TransactionMessage
@@ -91,6 +93,10 @@ class _AccountState:
         self.revoked = ""
 
 
+async def _fail_watch(_prefix: str, _since: int) -> NoReturn:
+    raise BrokenError("this node has stopped")
+
+
 class StoreService(Generic[K]):
     """Serves the key-value store to one node's accounts. `K` is the type that identifies an account.
 
@@ -101,6 +107,7 @@ class StoreService(Generic[K]):
     Attributes:
         home: this node's peer id and boot id, recorded in its leases; empty outside a cluster.
         local_engine: returns the embedded engine if it can accept a write immediately, otherwise None.
+        resume_watch: continues a watch, given its prefix and revision, after that engine has stopped.
         keep: replicates the blobs that the written values refer to, and returns the reference records to
             write along with those values.
     """
@@ -114,6 +121,7 @@ class StoreService(Generic[K]):
         self.operations: Operations | None = None
         self.write_seconds = Histogram()
         self.local_engine: Callable[[], EmbeddedEngine | None] = lambda: None
+        self.resume_watch: ResumeWatch = _fail_watch
         self.keep: Callable[[Iterable[str], Sequence[bytes], str], Awaitable[dict[str, bytes]]] | None = None
         self._quotas: AccountQuotas[K] = AccountQuotas(_NODE_LIMITS, _ACCOUNT_LIMITS)
         self._holders: weakref.WeakSet[_AccountState] = weakref.WeakSet()
@@ -344,23 +352,35 @@ class StoreHandle(Store_Server):
         prefix = self._prefix + prefix
         engine, quota = self._engine([prefix]), self.holder.quota
         quota.acquire(_WATCH_QUOTA)
+        render, release = partial(self._render_events, prefix), partial(quota.add, _WATCH_QUOTA, -1)
+        if (own := self._service.local_engine()) is not None:
+            call = WatchCall(context, own.watches, prefix, since, render, self._service.resume_watch, release)
+            own.watches.add(call, own.keyspace)
+            return LATER
         try:
-            events, revision = await engine.events(prefix, since)
+            return render(await engine.events(prefix, since))
         except CompactedError:
-            return {"compacted": True}
+            return render(None)
         finally:
-            quota.add(_WATCH_QUOTA, -1)
+            release()
+
+    def _render_events(self, prefix: str, found: tuple[Sequence[Event], int] | None) -> dict[str, object]:
+        if found is None:
+            return {"compacted": True}
         self._engine([prefix])  # the account may have been revoked meanwhile
-        fields = [self._event(event) for event in events if self._is_visible(event.key)]
-        return {"events": fields, "revision": revision}
+        start = len(self._prefix)
+        fields = [
+            {"key": key[start:], "version": version, "deleted": True}
+            if value is None
+            else {"key": key[start:], "version": version, "put": value}
+            for key, value, version in found[0]
+            if self._is_visible(key)
+        ]
+        return {"events": fields, "revision": found[1]}
 
     def _item_fields(self, items: Sequence[Item]) -> Sequence[dict[str, object]]:
         start = len(self._prefix)
         return [{**item._asdict(), "key": item.key[start:]} for item in items]
-
-    def _event(self, event: Event) -> dict[str, object]:
-        fields: dict[str, object] = {"key": event.key[len(self._prefix) :], "version": event.version}
-        return fields | ({"deleted": True} if event.value is None else {"put": event.value})
 
     # --- writing
     async def commit(self, *, transaction: TransactionMessage, context: Any) -> Any:

@@ -1,0 +1,97 @@
+"""Watches that wait at this node's replica without a task."""
+
+import asyncio
+import contextlib
+
+import pytest
+
+from wetware import Node
+from wetware.capnp.rpc.vat import Vat
+from wetware.errors import BrokenError, RemoteError
+from wetware.kv import Store
+from wetware.kv.core.transaction import CompactedError, Event, Transaction
+from wetware.kv.server import StoreService
+from wetware.schema.store_capnp import Store as StoreClient
+
+
+@pytest.fixture
+def service(embedded):
+    service = StoreService(lambda: embedded)
+    service.local_engine = lambda: embedded
+    return service
+
+
+async def until(condition):
+    async with asyncio.timeout(30):
+        while not condition():  # noqa: ASYNC110 - there is no event for it
+            await asyncio.sleep(0.001)
+
+
+def watches_of(handle):
+    return handle.holder.quota.used["watches of the store"]
+
+
+async def waiting_watch(handle, store=None, since=0):
+    task = asyncio.ensure_future((store or Store(handle)).changes("a", since))
+    await until(lambda: watches_of(handle))
+    return task
+
+
+async def test_writes_of_one_turn_arrive_in_one_response_and_other_keys_do_not_end_a_watch(service, embedded):
+    handle = service.handle("ada")
+    watch = await waiting_watch(handle)
+    await embedded.commit(Transaction(puts={"other": b""}))
+    assert watches_of(handle) == 1
+    await asyncio.gather(*(embedded.commit(Transaction(puts={key: b"x"})) for key in ("a1", "a2")))
+    assert watches_of(handle) == 0
+    assert await watch == ([Event("a1", b"x", 2), Event("a2", b"x", 3)], 3)
+
+
+@pytest.mark.parametrize("how", ["cancel", "disconnect"])
+async def test_abandoned_watch_is_removed_and_frees_its_quota(service, embedded, how):
+    handle = service.handle("ada")
+    async with Vat() as vat, Vat(handle) as other:
+        connection, _ = vat.connect_memory(other)
+        watch = await waiting_watch(handle, Store(connection.bootstrap(StoreClient)))
+        watch.cancel() if how == "cancel" else await connection.close()
+        await until(lambda: not watches_of(handle))
+        with contextlib.suppress(Exception, asyncio.CancelledError):
+            await watch
+    await embedded.commit(Transaction(puts={"a": b""}))
+    assert (embedded.watches._waiting, watches_of(handle)) == ({}, 0)
+
+
+async def test_revoked_account_receives_no_events(service, embedded):
+    watch = await waiting_watch(service.handle("ada"))
+    service.revoke("ada", "no longer welcome")
+    await embedded.commit(Transaction(puts={"a": b""}))
+    with pytest.raises(RemoteError, match="no longer welcome"):
+        await watch
+
+
+async def test_watch_fails_when_the_only_engine_stops(service, embedded):
+    handle = service.handle("ada")
+    watch = await waiting_watch(handle)
+    await embedded.stop()
+    with pytest.raises(BrokenError, match="stopped"):
+        await watch
+    assert watches_of(handle) == 0
+
+
+@pytest.mark.parametrize("replaced", [False, True])
+async def test_watch_continues_on_a_reopened_replica_but_not_on_a_replaced_one(tmp_path, replaced):
+    async with Node(data=tmp_path) as node:
+        store = node.features.kv.store
+        since = await node.store.put("first", "")
+        store.service.local_engine = lambda: store.own.engine  # whether or not the route is still cached
+        handle = store.service.handle("ada")
+        watch = await waiting_watch(handle, since=since)
+        await store.own.close()
+        store.own.divergences += replaced
+        await store.commit(Transaction(puts={"a": b"x"}))
+        if replaced:
+            with pytest.raises(CompactedError):
+                await watch
+        else:
+            assert (await watch)[0] == [Event("a", b"x", since + 1)]
+        assert watches_of(handle) == 0
