@@ -363,7 +363,10 @@ async def _run(node: AccountSession, use: QueueConfig, item: Any) -> Result:
             "invalid job item: a program file receives the item as its command-line arguments, so use a "
             "string or a list of strings"
         )
+    name = f"job{use.suffix}"
+    if use.suffix != ".py":  # only Python source is recognised by its file name
+        return await run(node, use.source, name=name, args=arguments, **spec)
     with tempfile.TemporaryDirectory(prefix="ww-job-") as folder:
-        program = Path(folder, f"job{use.suffix}")
+        program = Path(folder, name)
         await asyncio.to_thread(program.write_bytes, use.source)
         return await run(node, program, args=arguments, **spec)
