@@ -14,6 +14,7 @@ import socket
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
@@ -264,6 +265,18 @@ async def _topic_case(_folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
     yield run
 
 
+def _node_case(name: str) -> Case:
+    """Return a case of `guard_node_cases.py`, which is imported only when the case runs.
+
+    The trace that counts a call's messages searches all imported interfaces, so more imports add steps to it.
+    """
+
+    def case(folder: Path, traffic: Traffic) -> Any:
+        return getattr(import_module("wetware.bench.guard_node_cases"), name)(folder, traffic)
+
+    return case
+
+
 CASES: Final[dict[str, tuple[str, Case]]] = {
     "message": ("a message, written and read", _message_case),
     "call": ("a call, one after the other", _call_case),
@@ -273,4 +286,6 @@ CASES: Final[dict[str, tuple[str, Case]]] = {
     "topic": ("a published message, two nodes", _topic_case),
     "raft": ("a Raft entry, three members", _raft_case),
     "log": ("a durable entry", _durable_log_case),
+    "remote spawn": ("a remote spawn and monitor", _node_case("remote_spawn_case")),
+    "job": ("a job, from `add` to its removal", _node_case("job_case")),
 }

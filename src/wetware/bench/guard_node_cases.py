@@ -1,0 +1,172 @@
+"""The guard's workloads that need a node: a remote spawn, and a job.
+
+They count the node's own work. To keep the counts independent of timing, no guest runs (each process exits as
+it starts), the store has no Raft log, and the event loop's clock advances only when a case advances it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from wetware.capnp.rpc.vat import Vat
+from wetware.client.remote import RemoteNode
+from wetware.cluster.core.policy import AccountLimits, Grant, Policy
+from wetware.cluster.keys.identity import PeerId
+from wetware.host.account_sessions import AccountSessions
+from wetware.kv.core.entries import apply, commit_entry, outcome_of
+from wetware.kv.core.keyspace import Keyspace
+from wetware.kv.internal_records import InternalRecords
+from wetware.kv.server import StoreService
+from wetware.kv.watches import AwaitedWatch, Watches
+from wetware.node import Node
+from wetware.process.reasons import Exited
+from wetware.schema.core_capnp import Executor, Session
+from wetware.wasm.engine import wat_to_wasm
+from wetware.work.access import NodeAccess
+from wetware.work.jobs import Jobs
+from wetware.work.node.accounts import WorkAccounts
+from wetware.work.node.admission import Admission
+from wetware.work.node.job_runner import JobRunner
+from wetware.work.node.worker import Worker
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Iterable, Sequence
+    from pathlib import Path
+
+    from wetware.bench.guard_cases import Run, Traffic
+    from wetware.kv.core.transaction import Committed, Event, Item, Lease, Transaction
+
+__all__ = ["job_case", "remote_spawn_case"]
+
+_EMPTY_PROGRAM: Final = b'(module (memory (export "memory") 1) (func (export "_start")))'
+_ACCOUNT: Final = PeerId.from_public_key(bytes(32))
+_JOB_SLOTS: Final = 4
+_ITERATION_SECONDS: Final = 0.0001
+"""How far the clock advances with each iteration of the event loop while jobs run."""
+
+
+class _Clock:
+    """A clock that stands still until `now` is changed."""
+
+    def __init__(self, now: float) -> None:
+        self.now = now
+
+    def __call__(self) -> float:
+        return self.now
+
+
+@asynccontextmanager
+async def _node_without_guests(folder: Path) -> AsyncIterator[tuple[Node, bytes, _Clock]]:
+    """Provide a node, a program that it has loaded, and the event loop's clock."""
+    loop: Any = asyncio.get_running_loop()
+    async with Node(features=False, cache=False, blob_dir=folder / "blobs") as node:
+        await node.load(program := wat_to_wasm(_EMPTY_PROGRAM))
+        cast("Any", node.guests.executor)._scheduler.start = lambda _fiber: Exited(0)  # noqa: SLF001 - see above
+        loop.time = _Clock(loop.time())
+        try:
+            yield node, program, loop.time
+        finally:
+            del loop.time
+
+
+@asynccontextmanager
+async def remote_spawn_case(folder: Path, _traffic: Traffic) -> AsyncIterator[Run]:
+    """Spawn a process through a connection, and monitor it."""
+    async with (
+        _node_without_guests(folder) as (node, program, _),
+        Vat() as vat,
+        Vat(node.guests.tenant(_ACCOUNT, AccountLimits())) as other,
+    ):
+        connection, _ = vat.connect_memory(other)
+        remote = RemoteNode(cast("Session", Session.new(exec=connection.bootstrap(Executor))))
+        cid = (await remote.spawn(program)).cid
+
+        async def run(count: int) -> None:
+            for _ in range(count):
+                assert await (await remote.spawn(cid)).monitor() == Exited(0)
+
+        yield run
+
+
+class _MemoryEngine:
+    """An `Engine` without a log. Like Raft, it commits the transactions of one loop iteration together.
+
+    Each such write, and each linearizable read, counts as one message.
+    """
+
+    def __init__(self, traffic: Traffic) -> None:
+        self.keyspace = Keyspace()
+        self._traffic = traffic
+        self._watches = Watches()
+        self._proposed: list[tuple[bytes, asyncio.Future[bytes]]] = []
+
+    async def get(self, keys: Sequence[str]) -> tuple[list[Item], int]:
+        self._traffic.messages += 1
+        return [item for key in keys if (item := self.keyspace.get(key))], self.keyspace.revision
+
+    async def page(self, prefix: str, after: str, limit: int) -> tuple[list[Item], bool, int]:
+        self._traffic.messages += 1
+        return *self.keyspace.page(prefix, after, limit), self.keyspace.revision
+
+    async def commit(self, transaction: Transaction) -> Committed:
+        loop = asyncio.get_running_loop()
+        if not self._proposed:
+            loop.call_soon(self._write)
+        self._proposed.append((commit_entry(transaction), applied := loop.create_future()))
+        return outcome_of(await applied)
+
+    def _write(self) -> None:
+        proposed, self._proposed = self._proposed, []
+        self._traffic.messages += 1
+        for entry, applied in proposed:
+            self._traffic.bytes += len(entry)
+            applied.set_result(apply(self.keyspace, entry))
+        self._watches.answer_all(self.keyspace)
+
+    async def events(self, prefix: str, since: int) -> tuple[list[Event], int]:
+        self._watches.add(watch := AwaitedWatch(prefix, since), self.keyspace)
+        return await watch.future
+
+    async def grant(self, lease: Lease) -> int:
+        return self.keyspace.grant(lease)
+
+    async def end(self, leases: Iterable[int]) -> None:
+        self.keyspace.end(leases)
+
+
+@asynccontextmanager
+async def job_case(folder: Path, traffic: Traffic) -> AsyncIterator[Run]:
+    """Add jobs, run them on one node, read their results, and remove them."""
+    engine, unused = _MemoryEngine(traffic), cast("Any", None)
+    service: StoreService[PeerId] = StoreService(lambda: engine)
+    service.home, policy = f"{_ACCOUNT}/1", Policy("allow", Grant(frozenset({"exec"})))
+    async with _node_without_guests(folder) as (node, program, clock):
+        sessions = AccountSessions(lambda: node.guests, (_ACCOUNT, 1, "anna"), policy, unused, {})
+        admission = Admission(WorkAccounts(policy, sessions, service, unused, ()))
+        kinds = [lambda worker: JobRunner(worker, admission.recent_session, _JOB_SLOTS)]
+        working = asyncio.create_task(Worker(InternalRecords(service), "anna", kinds, None, admission).run())
+        jobs, numbers = Jobs(NodeAccess(service, unused), "q"), itertools.count()
+        (path := folder / "empty.wasm").write_bytes(program)
+        await jobs.use(path)
+
+        async def run_jobs(count: int) -> None:
+            keys = [f"{next(numbers):06}" for _ in range(count)]
+            await jobs.add(keys)
+            assert [done.ok async for done in jobs.results()] == [True] * count
+            await jobs.remove(*keys)
+
+        async def run(count: int) -> None:
+            running = asyncio.create_task(run_jobs(count))
+            while not running.done():
+                clock.now += _ITERATION_SECONDS
+                await asyncio.sleep(0)
+            running.result()
+
+        try:
+            yield run
+        finally:
+            working.cancel()
+            await asyncio.wait([working])
