@@ -48,7 +48,7 @@ class Started(NamedTuple):
     def read(cls, wire: WireStarted, peer: str) -> Started:
         """Decode the response of the node with this peer id."""
         reason = reason_of(wire.reason, peer) if wire.has_reason else None
-        return cls(wire.pid, Cid(wire.cid), wire.time / 1000, reason)
+        return cls(wire.pid, Cid(bytes(wire.cid)), wire.time / 1000, reason)
 
 
 class RemoteProcess(ProcessHandle):
