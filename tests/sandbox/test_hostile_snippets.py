@@ -102,7 +102,7 @@ async def test_all_hostile_snippets_end_as_expected(node, targets, expected):
 async def test_forged_reply_is_ignored(node):
     forged = """
 import gc, os
-token = next(o._token for o in gc.get_objects() if type(o).__name__ == "_SnippetRunner")
+token = next(o._token for o in gc.get_objects() if type(o).__name__ == "SnippetRunner")
 os.write(1, (token + {!r}).encode())
 """
     for reply in (

@@ -137,7 +137,7 @@ async def test_system_exit_ends_the_interpreter(node):
 
 async def test_idle_timeout_ends_the_interpreter(node):
     async with node.interpreter(idle="50ms") as python:
-        await asyncio.wait([python._tasks[2]])
+        await asyncio.wait([python._streams.exit])
         with pytest.raises(ClosedError, match="idle limit"):
             await python.run("1")
 
@@ -153,3 +153,16 @@ async def test_invalid_arguments_are_rejected(node):
         node.interpreter(idle="soon")
     with pytest.raises(LocalError, match="each snippet has its own stdin"):
         node.interpreter(stdin="x")
+
+
+async def test_cpu_time_of_short_snippets_adds_up_without_the_start(node):
+    async with node.interpreter() as python:
+        await python.run("0")
+        process = python._process
+        before = process.info().cpu
+        times = [(await python.run("1 + 1")).cpu for _ in range(20)]
+        assert min(times) > 0
+        assert process.info().cpu - before == pytest.approx(sum(times), abs=max(times))
+    async with node.interpreter(values={"data": list(range(300_000))}) as python:
+        first = (await python.run("1 + 1")).cpu
+        assert 0 < first < python._process.info().cpu / 2  # most of it was for decoding the values

@@ -65,9 +65,8 @@ async def test_output_streams_while_the_snippet_computes(node):
     async with node.interpreter() as python:
         source = "for line in range(9): print(line)\nwhile True: pass"
         running = asyncio.create_task(python.run(source))
-        while b"8\n" not in python._output:
-            await python._changed.wait()
-            await asyncio.sleep(0)
+        while b"8\n" not in python._streams.output:  # noqa: ASYNC110 - there is no public event for this
+            await asyncio.sleep(0.005)
         running.cancel()
 
 

@@ -107,15 +107,14 @@ class TestInside:
             there = (await cluster.client()).node
             for place in (node, there):
                 usage, http = Usage(), f"site.test={web.at}"
-                results = [
-                    await place.run(CALLS, capabilities={"price": price}, usage=usage),
-                    await place.run(REQUESTS, http=http, usage=usage),
-                ]
+                results = [await place.run(CALLS, capabilities={"price": price}, usage=usage)]
+                assert usage.bytes == (call_bytes := 3 * len('[["tea"],{}]' + "r2.5"))
+                results.append(await place.run(REQUESTS, http=http, usage=usage))
                 assert [result.stderr for result in results] == ["", ""]
                 assert usage.cpu == pytest.approx(sum(result.cpu for result in results))
                 assert usage.memory == max(result.memory for result in results)
                 assert (usage.calls, usage.requests) == (3, 2)
-                assert usage.bytes > 500
+                assert usage.bytes > call_bytes + 300
 
     async def test_usage_includes_the_processes_that_serve_requests(self, node, tmp_path):
         path, usage = tmp_path / "app.py", Usage()

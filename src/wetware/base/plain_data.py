@@ -20,6 +20,7 @@ from wetware.errors import LocalError
 __all__ = ["decode", "encode"]
 
 _SCALAR_TYPES = (str, int, float, bool, type(None))
+_SEQUENCE_TYPES = (list, tuple)
 _HEX_THRESHOLD: Final = 1 << 12_000
 """Python formats integers of up to 4,300 decimal digits."""
 
@@ -39,11 +40,11 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
     try:
         packed = _to_json_value(value)
         try:
-            return _encoder.encode(packed).encode()
+            return "".join(_encode_json(packed, 0)).encode()
         except ValueError:
             if not large_numbers:
                 raise
-            return _encoder.encode(_hex_encode_large_ints(packed)).encode()
+            return "".join(_encode_json(_hex_encode_large_ints(packed), 0)).encode()
     except RecursionError:
         raise LocalError("the data is nested too deeply, or contains itself") from None
     except ValueError as error:
@@ -53,13 +54,17 @@ def encode(value: object, *, large_numbers: bool = False) -> bytes:
 def _to_json_value(value: object) -> object:
     if isinstance(value, _SCALAR_TYPES):
         return value
-    if isinstance(value, list | tuple):
-        return [_to_json_value(item) for item in value]
+    if isinstance(value, _SEQUENCE_TYPES):
+        return [item if isinstance(item, _SCALAR_TYPES) else _to_json_value(item) for item in value]
     if isinstance(value, dict):
-        if all(isinstance(key, str) for key in value) and not (
-            len(value) == 1 and next(iter(value))[:1] == "$"
-        ):
-            return {key: _to_json_value(item) for key, item in value.items()}
+        for key in value:
+            if not isinstance(key, str) or (len(value) == 1 and key[:1] == "$"):
+                break
+        else:
+            return {
+                key: item if isinstance(item, _SCALAR_TYPES) else _to_json_value(item)
+                for key, item in value.items()
+            }
         return {"$map": [[_to_json_value(key), _to_json_value(item)] for key, item in value.items()]}
     if isinstance(value, bytes | bytearray | memoryview):
         return {"$bytes": binascii.b2a_base64(value, newline=False).decode()}
@@ -89,7 +94,12 @@ def decode(content: bytes) -> Any:
         ValueError: the content is invalid.
     """
     try:
-        return _decoder.decode(content.decode("utf-8", "surrogatepass"))
+        text = content.decode("utf-8", "surrogatepass")
+        try:
+            value, end = _decoder.scan_once(text, 0)
+        except StopIteration:
+            end = -1
+        return value if end == len(text) else _decoder.decode(text)  # which skips whitespace, or raises
     except (RecursionError, TypeError) as error:
         raise ValueError(f"not plain data: {error}") from None
 
@@ -106,8 +116,12 @@ def _from_json_object(found: dict[str, Any]) -> Any:
 
 
 # shared, because `json.dumps` and `json.loads` would construct them on every call
-_encoder: Final = json.JSONEncoder(separators=(",", ":"))
-_decoder: Final = json.JSONDecoder(object_hook=_from_json_object)
+_encode_json: Final = json.encoder.c_make_encoder(  # type: ignore[attr-defined]  # the stubs leave it out
+    None,  # no check for cycles, which `_to_json_value` has excluded
+    *(json.JSONEncoder().default, json.encoder.encode_basestring_ascii, None, ":", ","),
+    *(False, False, True),  # sort_keys, skipkeys, allow_nan
+)
+_decoder: Final[Any] = json.JSONDecoder(object_hook=_from_json_object)
 
 
 def _restore_key(key: Any) -> Any:

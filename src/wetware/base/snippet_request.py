@@ -8,11 +8,20 @@ compare that part instead of parsing it.
 from __future__ import annotations
 
 from json.decoder import scanstring  # type: ignore[attr-defined]  # the stubs leave it out
+from json.encoder import encode_basestring_ascii
 from typing import Any, Final
 
 from wetware.base import plain_data
 
-__all__ = ["MAX_FILE_BYTES", "MAX_VALUE", "SNIPPET_FILENAME", "decode", "default_fields", "encode"]
+__all__ = [
+    "MAX_FILE_BYTES",
+    "MAX_VALUE",
+    "SNIPPET_FILENAME",
+    "decode",
+    "default_fields",
+    "encode",
+    "encode_next",
+]
 
 SNIPPET_FILENAME: Final = "<snippet>"
 """The name of a snippet in its tracebacks."""
@@ -46,17 +55,40 @@ _SUFFIX: Final = "," + plain_data.encode(_DEFAULT_FIELDS)[1:].decode()
 _TOKEN_OFFSET: Final = len(_PREFIX)
 _TOKEN_END: Final = _TOKEN_OFFSET + _TOKEN_LENGTH
 _SOURCE_OFFSET: Final = _TOKEN_END + len(_SEPARATOR)
+_NEXT_PREFIX: Final = '{"source":"'
+_NEXT_SEPARATOR: Final = ',"name":"'
+_NEXT_SUFFIX: Final = ',"stdin":{"$bytes":""},"values":{},"files":{}}'
+
+
+def encode_next(source: str, name: str) -> bytes:
+    """Encode a persistent interpreter's request for a snippet without input, values or files."""
+    quote = encode_basestring_ascii
+    return f'{{"source":{quote(source)},"name":{quote(name)}{_NEXT_SUFFIX}'.encode()
+
+
+def _decode_next(content: str) -> dict[str, Any] | None:
+    if not content.startswith(_NEXT_PREFIX):
+        return None
+    source, end = scanstring(content, len(_NEXT_PREFIX))
+    if not content.startswith(_NEXT_SEPARATOR, end):
+        return None
+    name, end = scanstring(content, end + len(_NEXT_SEPARATOR))
+    if end != len(content) - len(_NEXT_SUFFIX):
+        return None
+    return {"source": source, "name": name, "stdin": b"", "values": {}, "files": {}}
 
 
 def encode(token: str, source: str) -> bytes:
-    """Encode a request. Raises `LocalError` if the source text cannot be sent."""
+    """Encode a first request. Raises `LocalError` if the source text cannot be sent."""
     return b"".join(
         (_PREFIX.encode(), token.encode(), b'","source":', plain_data.encode(source), _SUFFIX.encode())
     )
 
 
 def decode(content: str) -> dict[str, Any] | None:
-    """Decode a request that `encode` produced. Return None if the request has a different format."""
+    """Decode a request that this module has encoded. Return None if it has a different format."""
+    if content.endswith(_NEXT_SUFFIX):
+        return _decode_next(content)
     if not content.endswith(_SUFFIX) or not content.startswith(_SEPARATOR, _TOKEN_END):
         return None
     source, end = scanstring(content, _SOURCE_OFFSET)

@@ -18,6 +18,11 @@ if TYPE_CHECKING:
         def wait(self, interest: int, timeout: int | None) -> int: ...
         def exchange(self, content: str, interest: int, timeout: int) -> str: ...
         def serve(self, content: str, interest: int, timeout: int) -> str: ...
+        def call_object(
+            self, number: int, name: str, method: str, arguments: str, interest: int, timeout: int
+        ) -> str: ...
+        def next_reply(self) -> str: ...
+        def cancel_call(self, number: int) -> None: ...
         def prints(self, descriptor: int, content: str) -> int: ...
         def inputs(self, limit: int) -> str: ...
         def request(self) -> str: ...
@@ -54,11 +59,13 @@ else:
     from wit_world.imports import threads as _threads
 
 __all__ = [
+    "CALLS",
     "CHANNEL",
     "FILES",
     "FILES_OPEN",
     "READABLE",
     "REFUSED",
+    "REPLIES",
     "REQUESTS",
     "REQUESTS_WRITABLE",
     "SOCKETS",
@@ -66,6 +73,8 @@ __all__ = [
     "STDIN_READABLE",
     "WRITABLE",
     "appends",
+    "call_object",
+    "cancel_call",
     "changed_files",
     "code",
     "describe_threads",
@@ -79,6 +88,7 @@ __all__ = [
     "forget_directories",
     "make_private",
     "new_context",
+    "next_reply",
     "prepare_rest",
     "print_bytes",
     "print_files",
@@ -102,6 +112,8 @@ __all__ = [
 STDIN: Final = 0
 CHANNEL: Final = 1 << 30
 """The pseudo-descriptor by which the event loop refers to the stream to the host."""
+CALLS: Final = CHANNEL + 1
+"""The pseudo-descriptor that is readable while `next_reply` has a reply."""
 
 READABLE: Final = 1
 WRITABLE: Final = 2
@@ -110,6 +122,7 @@ REFUSED: Final = 8
 SOCKETS: Final = 16
 REQUESTS: Final = 32
 REQUESTS_WRITABLE: Final = 64
+REPLIES: Final = 128
 
 FILES: Final = 1
 FILES_OPEN: Final = 2
@@ -164,6 +177,30 @@ def serve(content: bytes, interest: int, seconds: float | None) -> tuple[int, by
     return ord(answer[0]), answer[1:].encode("latin-1")
 
 
+def call_object(
+    number: int, name: str, method: str, arguments: str, interest: int, seconds: float | None
+) -> str | None:
+    """Call a granted object, and wait for its reply until an event in `interest` or the timeout.
+
+    Returns:
+        The reply; "" if `next_reply` will return it; None if the call was not accepted.
+    """
+    timeout = -1 if seconds is None else max(0, int(seconds * 1e9))
+    reply = _host.call_object(number, name, method, arguments, interest, timeout)
+    return None if reply == "-" else reply
+
+
+def next_reply() -> tuple[int, str] | None:
+    """Return the number and the reply of an answered call, or None if there is none."""
+    number, _, reply = _host.next_reply().partition(" ")
+    return (int(number), reply) if number else None
+
+
+def cancel_call(number: int) -> None:
+    """Cancel a call of `call_object`, or discard its reply."""
+    _host.cancel_call(number)
+
+
 def _check_errno(written: int) -> int:
     if written < 0:
         raise OSError(-written, os.strerror(-written))
@@ -181,7 +218,7 @@ def read_input(limit: int) -> bytes:
 
 
 def read_request() -> str:
-    """Return the first request on standard input, as a string with one character per byte.
+    """Return the next request on standard input, as a string with one character per byte.
 
     If the string is empty, the caller must read the length and the request with `read_input`.
     """

@@ -4,19 +4,23 @@
     await host.capability("price")("tea", count=2)
 
 Arguments and results are plain data. An exception raised by the call is raised again here. The host side is
-`spawn/host_objects.py`.
+`spawn/host_objects.py`. A call by name needs no RPC connection if the host accepts it directly
+(`direct_calls.py`).
 """
 
 from __future__ import annotations
 
+import asyncio
 import builtins
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from wetware.base import plain_data
 from wetware.capnp.client import Client
-from wetware.capnp.rpc.exceptions import UnimplementedError
+from wetware.capnp.rpc.exceptions import UnimplementedError, call_error
 from wetware.errors import LocalError
+from wetware.guest import direct_calls, threads
+from wetware.guest.loop import GuestLoop
 from wetware.guest.relay import RELAYS
 from wetware.schema.host_object_capnp import HostObject
 
@@ -24,6 +28,12 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
 __all__ = ["GrantedObject", "ObjectClient", "resolve_granted"]
+
+MAX_DIRECT_ARGUMENT_BYTES: Final = 128 << 10
+"""Larger arguments are sent over the RPC connection, which has flow control."""
+
+_calls_on_connection: Final[list[None]] = []
+"""Has an entry for each call that is on the RPC connection, or is waiting for the login."""
 
 
 class ObjectClient(Client):
@@ -75,16 +85,57 @@ async def _call(what: ObjectClient | GrantedObject, method: str, /, *args: objec
     if RELAYS and RELAYS[0].is_needed():
         return RELAYS[0].run(_call(what, method, *args, **named))
     arguments = plain_data.encode([args, named])
-    client: Any = await resolve_granted(what)
     try:
-        answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
+        if isinstance(what, GrantedObject) and (loop := _loop_for_direct_call(method, arguments)) is not None:
+            reply = await direct_calls.call(loop, what._name, method, arguments.decode())  # noqa: SLF001 - of this file
+            if reply is not None:
+                return _decode_reply(reply)
+        return await _call_over_connection(what, method, arguments)
     except UnimplementedError:
         raise LocalError(
             "this capability is not a Python function or object: pass its interface class, as in "
             "`host.capability(name, Journal)`"
         ) from None
+
+
+def _loop_for_direct_call(method: str, arguments: bytes) -> GuestLoop | None:
+    """Return the running loop if the call can bypass the RPC connection, otherwise None."""
+    loop = asyncio.get_running_loop()
+    if (
+        isinstance(loop, GuestLoop)
+        and not (_calls_on_connection or loop.has_open_questions)  # it would overtake them
+        and len(arguments) <= MAX_DIRECT_ARGUMENT_BYTES
+        and (not method or method.isidentifier())
+        and threads.is_main()
+    ):
+        return loop
+    return None
+
+
+def _decode_reply(reply: str) -> Any:
+    """Return the result in a direct call's reply (`guest.wit`), or raise its exception."""
+    if reply[0] == "r":
+        return plain_data.decode(reply[1:].encode("latin-1"))
+    if reply[0] == "x":
+        raised, _, message = reply[1:].partition("\0")
+        raise _exception(raised, message)
+    raise call_error(int(reply[1]), reply[2:])
+
+
+async def _call_over_connection(what: ObjectClient | GrantedObject, method: str, arguments: bytes) -> Any:
+    _calls_on_connection.append(None)
+    try:
+        client: Any = await resolve_granted(what)
+        answer = await client._as(HostObject).call(method=method, arguments=arguments)  # noqa: SLF001 - its way to cast
+    finally:
+        _calls_on_connection.pop()
     if answer.raised:
-        kind: Any = getattr(builtins, answer.raised, None)
-        known = isinstance(kind, type) and issubclass(kind, Exception)
-        raise (kind if known else RuntimeError)(answer.message)
+        raise _exception(answer.raised, answer.message)
     return plain_data.decode(bytes(answer.result))
+
+
+def _exception(raised: str, message: str) -> Exception:
+    kind: Any = getattr(builtins, raised, None)
+    known = isinstance(kind, type) and issubclass(kind, Exception)
+    error: Exception = (kind if known else RuntimeError)(message)
+    return error

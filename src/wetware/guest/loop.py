@@ -13,14 +13,15 @@ Invariants:
    while callbacks are ready, inside a plain callback, or in a task that was started eagerly by another task.
 5. The RPC connection outlives its loop: after that loop is closed, `new_event_loop` reopens it. So every
    `asyncio.run` of a program can use the granted capabilities.
-6. `add_reader` and `add_writer` support `host.CHANNEL`, standard input and sockets. The host wakes the loop
-   if any socket is ready, and the loop uses `poll` to find out which (`guest/sockets.py`).
+6. `add_reader` and `add_writer` support `host.CHANNEL`, `host.CALLS`, standard input and sockets. The host
+   wakes the loop if any socket is ready, and the loop uses `poll` to find out which (`sockets.py`).
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextvars
+import os
 import selectors
 import signal
 from collections.abc import Callable, Collection, Mapping
@@ -39,13 +40,15 @@ if TYPE_CHECKING:
     from wetware.guest.link import GuestLink
     from wetware.guest.serving.stream import RequestStream
 
-__all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install"]
+__all__ = ["CONNECTION_LOST_MESSAGE", "GuestLoop", "install", "prepare_loop"]
 
 MAX_ITERATIONS_WITHOUT_POLL: Final = 8
 READ_SIZE: Final = 256 * 1024
 CONNECTION_LOST_MESSAGE: Final = "this connection did not survive saving the session: connect again"
 MAX_CANCELLED_TIMERS: Final = 100
 """With more cancelled timers than this, asyncio's standard iteration runs to purge them."""
+
+_DEBUG_VARIABLE: Final = "PYTHONASYNCIODEBUG"
 
 _Event = tuple[selectors.SelectorKey, int]
 
@@ -77,7 +80,7 @@ class _HostSelector(selectors.BaseSelector):
         descriptor = self._descriptor(fileobj)
         if descriptor in self._keys:
             raise KeyError(f"file descriptor {descriptor} is already registered")
-        if descriptor not in {host.STDIN, host.CHANNEL}:
+        if descriptor not in {host.STDIN, host.CHANNEL, host.CALLS}:
             self._sockets.register(descriptor, events)
         key = self._keys[descriptor] = selectors.SelectorKey(fileobj, descriptor, events, data)
         self.update_interest()
@@ -96,10 +99,17 @@ class _HostSelector(selectors.BaseSelector):
         for descriptor, key in self._keys.items():
             if descriptor == host.STDIN:
                 interest |= host.STDIN_READABLE
+            elif descriptor == host.CALLS:
+                interest |= host.REPLIES
             elif descriptor == host.CHANNEL:
                 interest |= host.READABLE if key.events & selectors.EVENT_READ else 0
                 interest |= host.WRITABLE if key.events & selectors.EVENT_WRITE else 0
         self._interest = interest
+
+    @property
+    def interest(self) -> int:
+        """The events to wait for."""
+        return self._interest
 
     @property
     def waits_for_sockets(self) -> bool:
@@ -154,7 +164,7 @@ class _HostSelector(selectors.BaseSelector):
                 self._context.run(link.feed, content)
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
-            ready &= host.STDIN_READABLE
+            ready &= host.STDIN_READABLE | host.REPLIES
         ready &= ~host.SOCKETS
         return self._events(ready) if ready else []
 
@@ -180,13 +190,15 @@ class _HostSelector(selectors.BaseSelector):
             if ready & host.WRITABLE:
                 self._context.run(link.writable)
             ready &= ~(host.READABLE | host.WRITABLE)
-        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE
+        ready &= host.READABLE | host.WRITABLE | host.STDIN_READABLE | host.REPLIES
         return self._events(ready) if ready else []
 
     def _events(self, ready: int) -> list[_Event]:
         events = []
         if ready & host.STDIN_READABLE:
             events.append((self._keys[host.STDIN], selectors.EVENT_READ))
+        if ready & host.REPLIES:
+            events.append((self._keys[host.CALLS], selectors.EVENT_READ))
         if ready & (host.READABLE | host.WRITABLE):
             mask = selectors.EVENT_READ if ready & host.READABLE else 0
             mask |= selectors.EVENT_WRITE if ready & host.WRITABLE else 0
@@ -271,11 +283,19 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     @property
     def is_waiting_for_host(self) -> bool:
-        """Whether an RPC call to the host is in flight, or a socket is being waited for."""
+        """Whether a call to the host is in flight, or a socket is being waited for."""
+        return self._host.waits_for_sockets or self.is_waiting_for_replies or self.has_open_questions
+
+    @property
+    def has_open_questions(self) -> bool:
+        """Whether a call on the RPC connection is in flight."""
         link = self._host.link
-        return self._host.waits_for_sockets or (
-            link is not None and bool(link.peer.connection.questions.entries)
-        )
+        return link is not None and bool(link.peer.connection.questions.entries)
+
+    @property
+    def is_waiting_for_replies(self) -> bool:
+        """Whether a direct call (`direct_calls.py`) is in flight."""
+        return bool(self._host.interest & host.REPLIES)
 
     @property
     def on_idle(self) -> Callable[[], bool] | None:
@@ -286,21 +306,44 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def on_idle(self, called: Callable[[], bool] | None) -> None:
         self._host.on_idle = called
 
-    def wait_inline(self, answer: Answer) -> None:
-        """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""
+    def _stepping_task(self) -> asyncio.Task[Any] | None:
+        """Return the current task if it may block the loop (invariant 4), otherwise None."""
         if self._thread_id != get_ident():  # type: ignore[attr-defined]  # private to asyncio
-            return
+            return None
         step: Any = self._step
         task: Any = asyncio.current_task(self)
         # Only in this task's own step: blocking in the step of a task that started it eagerly would stall
         # that task.
-        if step is None or task is None or getattr(step._callback, "__self__", None) is not task:  # noqa: SLF001 - private to asyncio
+        return task if step is not None and getattr(step._callback, "__self__", None) is task else None  # noqa: SLF001 - private to asyncio
+
+    def inline_wait(self) -> tuple[int, float | None]:
+        """Return the events and the timeout in seconds at which the current task must stop blocking.
+
+        The timeout is 0 if the loop has anything else to do, or to write.
+        """
+        selector, task = self._host, self._stepping_task()
+        link = selector.link
+        if (
+            task is None
+            or self._ready  # type: ignore[attr-defined]  # private to asyncio
+            or self._stopping  # type: ignore[attr-defined]  # private to asyncio
+            or task.cancelling()
+            or selector.requests is not None
+            or selector.waits_for_sockets
+            or (link is not None and link.peer.encoder.pieces)
+        ):
+            return 0, 0
+        return selector.interest, self._seconds_until_timer()
+
+    def wait_inline(self, answer: Answer) -> None:
+        """Wait for an RPC result without yielding to the loop, as long as nothing else is ready to run."""
+        task, step, selector = self._stepping_task(), self._step, self._host
+        if task is None:
             return
-        selector = self._host
         ready = self._ready  # type: ignore[attr-defined]  # private to asyncio
         self._step = None  # code that the responses trigger must not wait here too
         try:
-            while not (answer.done or ready or self._stopping or task.cancelling()):  # type: ignore[attr-defined,union-attr]  # private to asyncio
+            while not (answer.done or ready or self._stopping or task.cancelling()):  # type: ignore[attr-defined]  # private to asyncio
                 timeout = self._seconds_until_timer()
                 if timeout is not None and (timeout <= 0 or self._has_cancelled_timers()):
                     return
@@ -419,6 +462,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
 _connected_loops: Final[list[GuestLoop]] = []
 """The loop that holds the RPC connection, if any."""
+_spare_loops: Final[list[GuestLoop]] = []
 
 
 def new_event_loop() -> GuestLoop:
@@ -427,7 +471,16 @@ def new_event_loop() -> GuestLoop:
         if loop.is_closed():
             loop.reopen()
             return loop
-    return GuestLoop()
+    # A loop reads this variable when it is created.
+    return _spare_loops.pop() if _spare_loops and _DEBUG_VARIABLE not in os.environ else GuestLoop()
+
+
+def prepare_loop() -> None:
+    """Create a process's first event loop in advance, so that it is part of the interpreter's snapshot.
+
+    A loop that the process created would also make `end_program` collect garbage, because it has a finalizer.
+    """
+    _spare_loops.append(GuestLoop())
 
 
 def install() -> None:

@@ -7,7 +7,8 @@
 Invariants:
 
 1. A guest has one connection to its host, and obtains all its capabilities through it. The first `connect`,
-   or the first call of a `granted` object, opens it for the lifetime of the process.
+   or the first call of a `granted` object that cannot be made directly, opens it for the lifetime of the
+   process.
 2. A capability that was not granted is null: looking it up by name raises `NotGrantedError`, and calling it
    raises `LocalError`.
 3. A child receives only what its parent explicitly grants: nothing is inherited.
@@ -26,6 +27,7 @@ from wetware.capnp.pending import await_or_undo
 from wetware.capnp.rpc.transport import Options
 from wetware.capnp.rpc.vat import Connection, Vat
 from wetware.errors import LocalError, WetwareError
+from wetware.guest.direct_calls import fail_open_calls
 from wetware.guest.host_objects import GrantedObject, ObjectClient, resolve_granted
 from wetware.guest.link import GuestLink
 from wetware.guest.loop import GuestLoop
@@ -253,8 +255,8 @@ def granted(name: str) -> GrantedObject:
 
     For example: `await granted("shop").email("ada@site.test")`.
 
-    The first call through the proxy connects to the host. It raises `NotGrantedError` if nothing was granted
-    under that name, and the errors of `connect`.
+    A call through the proxy connects to the host if necessary. It raises `NotGrantedError` if nothing was
+    granted under that name, and the errors of `connect`.
 
     Args:
         name: The name under which it was granted.
@@ -271,6 +273,7 @@ def forget_host(why: str) -> None:
     """Drop the connection after resuming from a snapshot, because the process has a new host."""
     for connection in _connection:
         cast("GuestLink", connection.link).drop_connection(why)
+    fail_open_calls(why)
     _connection.clear()
     _host.clear()
 

@@ -10,7 +10,7 @@ Invariants:
 2. A persistent interpreter is called once per request, and its stack is empty in between. A request that
    arrives while a snippet runs can only be an interrupt (`interruption.py`), and stays unread until the
    snippet ends.
-3. Granted host objects are called over Cap'n Proto (`session.granted`).
+3. Granted host objects are called through `session.granted`.
 4. A snippet can tamper with everything in this module, but gains nothing: the host trusts no reply.
 """
 
@@ -48,20 +48,21 @@ if TYPE_CHECKING:
 
     from wetware.guest.loop import GuestLoop
 
-__all__ = ["main"]
+__all__ = ["SnippetRunner", "main", "print_traceback", "read_request"]
 
 _VALUE: Final = "__value__"
 _AWAIT: Final = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
 _COROUTINE_FLAG: Final = inspect.CO_COROUTINE
 _asyncio_run: Final = asyncio.run
 _MAX_REPR: Final = 10_000
+_MAX_WRITE_BYTES: Final = 128 << 10
 _BYTES_PER_ITEM: Final = 8
 """The estimated size of one array element when it is encoded as plain data."""
 
-_runners: Final[list[_SnippetRunner]] = []
+_runners: Final[list[SnippetRunner]] = []
 
 
-class _SnippetRunner:
+class SnippetRunner:
     """Runs snippets, and holds the interpreter's state between them."""
 
     def __init__(self) -> None:
@@ -139,14 +140,14 @@ class _SnippetRunner:
         return {}
 
     def _evaluate(self, codes: list[CodeType], names: dict[str, Any]) -> Any:
-        """Run a snippet's code objects in order, and return the value of the last one.
+        """Run a snippet's one or two code objects in order, and return the value of the last one.
 
         Context variables, including `decimal` contexts, persist between snippets.
         """
         value = None
         # As in a notebook, if any part awaits, all parts see a running event loop.
-        loop = self._open_loop() if any(code.co_flags & _COROUTINE_FLAG for code in codes) else None
-        others = set() if self._loop is None else asyncio.all_tasks(self._loop)
+        loop = self._open_loop() if (codes[0].co_flags | codes[-1].co_flags) & _COROUTINE_FLAG else None
+        others = set() if loop is None else asyncio.all_tasks(loop)
         for code in codes:
             if code.co_flags & _COROUTINE_FLAG:
                 work = eval(code, names)  # noqa: S307 - running snippets is the purpose
@@ -179,6 +180,7 @@ class _SnippetRunner:
         if reply:
             content = plain_data.encode(reply, large_numbers=self._large_numbers)
             _write_all(1, f"{self._token}{len(content):08x}".encode() + content)
+        if files:
             host.print_files(sum(size for _, size in files))
 
     def _open_loop(self) -> asyncio.AbstractEventLoop:
@@ -303,7 +305,7 @@ class _SnippetRunner:
             interruption.active = False
             if interruption.happened:  # computing threads would use up the time that is left to reply
                 threads.pause_others()
-            _print_traceback(error, request["name"])
+            print_traceback(error, request["name"])
             threads.resume_others()
             return {
                 "failed": True,
@@ -370,7 +372,7 @@ def _compile_storing_value(source: str, name: str) -> CodeType:
     return code
 
 
-def _print_traceback(error: BaseException, name: str) -> None:
+def print_traceback(error: BaseException, name: str) -> None:
     """Print a traceback that starts in the snippet."""
     trace = error.__traceback__
     while trace is not None and trace.tb_frame.f_code.co_filename != name:
@@ -382,18 +384,10 @@ def _print_traceback(error: BaseException, name: str) -> None:
 
 # --- requests and replies
 def read_request() -> dict[str, Any]:
-    """Read the next request. Exits the process at EOF."""
-    size = int.from_bytes(_read_exactly(4), "big")
-    request: dict[str, Any] = plain_data.decode(_read_exactly(size))
-    return request
-
-
-def _read_first_request() -> dict[str, Any]:
-    """Like `read_request`, but in a single host call if the whole request is available."""
-    content = host.read_request()
-    if not content:
-        return read_request()
-    request: dict[str, Any] = snippet_request.decode(content) or plain_data.decode(content.encode("latin-1"))
+    """Read the next request, in a single host call if all of it is available. Exits the process at EOF."""
+    if content := host.read_request():
+        return snippet_request.decode(content) or plain_data.decode(content.encode("latin-1"))
+    request: dict[str, Any] = plain_data.decode(_read_exactly(int.from_bytes(_read_exactly(4), "big")))
     return request
 
 
@@ -410,62 +404,12 @@ def _read_exactly(size: int) -> bytes:
 def _write_all(descriptor: int, content: bytes) -> None:
     rest = memoryview(content)
     while rest:
-        rest = rest[os.write(descriptor, rest) :]
-
-
-def prepare() -> None:
-    """Warm up the snippet runner while the interpreter snapshot is being built.
-
-    CPython specialises bytecode after a few executions. Without the warm-up, each process would specialise
-    the bytecode itself, which would copy the shared memory pages that hold it.
-    """
-    for _ in range(_WARM_UP_ROUNDS):
-        for source, values in _WARM_UP_SNIPPETS:
-            _warm_up(source, values)
-
-
-_WARM_UP_ROUNDS: Final = 10
-_WARM_UP_SNIPPETS: Final[tuple[tuple[str, dict[str, object]], ...]] = (
-    ("print(sum(range(3)))", {}),
-    ("print(a)", {"a": 1.5, "b": b"c"}),
-    ("for i in range(2): c = [f'{i}']\ndef f(x): return {x: len(c)}\nf(1)\nNone", {}),
-    ("import asyncio\nawait asyncio.sleep(0)", {}),
-    ("1 / 0", {}),
-)
-
-
-def _warm_up(source: str, values: dict[str, object]) -> None:
-    """Run a warm-up snippet against a fake host, because there is no real one at build time."""
-    token = "0" * 32
-    if values:
-        first = {"token": token, **snippet_request.default_fields(), "source": source, "values": values}
-        content = plain_data.encode(first)
-    else:
-        content = snippet_request.encode(token, source)
-    imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
-    main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)
-    real = imports.request, imports.files
-    imports.request, imports.files = content.decode, int
-    sys.stdout = sys.stderr = io.TextIOWrapper(io.BytesIO(), encoding="utf-8", line_buffering=True)
-    runner = _SnippetRunner()
-    try:
-        request = _read_first_request()
-        runner.begin(request)
-        try:
-            runner.reply(runner.run(request))
-        except ZeroDivisionError as error:
-            _print_traceback(error, request["name"])
-    finally:
-        if main_module is not None:
-            sys.modules["__main__"] = main_module
-        (imports.request, imports.files), (sys.stdout, sys.stderr) = real, streams
-        linecache.cache.pop(snippet_request.SNIPPET_FILENAME, None)
-        asyncio.set_event_loop(None)
+        rest = rest[host.print_bytes(descriptor, rest[:_MAX_WRITE_BYTES]) :]
 
 
 def begin() -> None:
     """Perform the setup before the first request, which is the same for all processes."""
-    runner = _SnippetRunner()
+    runner = SnippetRunner()
     runner.install()
     display.install()
     sys.path.insert(0, "")  # let snippets import modules from the current directory
@@ -491,7 +435,7 @@ def main() -> None:
     if not _runners:
         begin()
     runner = _runners[0]
-    request = _read_first_request()
+    request = read_request()
     runner.begin(request)
     if runner.persistent:
         runner.load_inputs(request)
@@ -503,7 +447,7 @@ def main() -> None:
     except SystemExit as error:
         end = SystemExit(error.code)
     except BaseException as error:  # noqa: BLE001 - a snippet may raise anything
-        _print_traceback(error, request["name"])
+        print_traceback(error, request["name"])
         end = SystemExit(1)
         if is_out_of_memory(error) or isinstance(error, KeyboardInterrupt):  # they have their own exit codes
             sys.excepthook = lambda *_: None  # the traceback is already printed

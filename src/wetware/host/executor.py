@@ -182,6 +182,9 @@ class Executor:
             if capabilities:  # each process has its own names and sockets
                 fiber.network = network_of(capabilities, process.usages)
                 fiber.deadline = deadline_of(limits.deadline, capabilities.values())
+                # A trace lists the messages on the connection, so a traced process must send its calls there.
+                if connect is not None and isinstance(fiber, Fiber) and not plan.get("trace"):
+                    fiber.calls = process.open_direct_calls(capabilities)
             if channel is not None:
                 # Without a grant, descriptor 3 behaves as on other WASI hosts until the program uses it for
                 # RPC.
@@ -217,6 +220,11 @@ class Executor:
         if connect is not None and channel is not None:
             channel.offer(partial(connect, process))
         return process
+
+    def run_now(self, wake: Callable[[], object] | None = None) -> None:
+        """Call `wake`, and run the processes that are ready for this thread. See `Scheduler.run_now`."""
+        check_headroom()
+        self._scheduler.run_now(wake)
 
     def _ancestor_usages(self, plan: SpawnPlan) -> tuple[Usage, ...]:
         """Return the additional `Usage` counters to which a new process's resource use is added.
@@ -430,7 +438,7 @@ class Executor:
     def _info(self, process: Process, state: DisplayState, usage: UsageTotals | None = None) -> ProcessInfo:
         entry, fiber = process.entry, process.fiber
         whole = None if process.site is None else usage
-        cpu_ns = fiber.cpu_now_ns() if isinstance(fiber, Fiber) else fiber.cpu_ns
+        cpu, memory = process.cpu_and_memory() if whole is None else (whole.cpu, whole.memory)
         return ProcessInfo(
             pid=entry.pid,
             ppid=entry.ppid,
@@ -439,8 +447,8 @@ class Executor:
             args=process.args,
             state=state,
             created=entry.created,
-            cpu=cpu_ns / 1e9 if whole is None else whole.cpu,
-            memory=fiber.memory_bytes or fiber.size if whole is None else whole.memory,
+            cpu=cpu,
+            memory=memory,
             output=fiber.output_used,
             reason=entry.reason or entry.cause,
             usage=usage,

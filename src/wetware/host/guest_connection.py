@@ -143,6 +143,8 @@ class GuestConnection:
     def _on_guest_data(self, content: bytes) -> None:
         for usage in self._usages:
             usage.bytes += len(content)
+        if self.process.direct_calls is not None:
+            self.process.direct_calls.deliver()  # these bytes must not overtake calls that were sent earlier
         pipe = self._pipe
         if pipe is None:
             self._connection, pipe = self._vat.pipe(

@@ -22,14 +22,16 @@ from wetware.process.stimuli import (
     Wait,
 )
 from wetware.spawn.usage import Usage
+from wetware.wasm.fiber import Fiber
 from wetware.wasm.streams.inputs import InputWriter, PipeInput
 from wetware.wasm.streams.outputs import Capture
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Mapping
 
     from wetware.capnp.client import Client
     from wetware.capnp.runtime import Server
+    from wetware.host.direct_calls import DirectCalls
     from wetware.host.executor import Executor
     from wetware.host.guest_connection import GuestConnection
     from wetware.host.spawn_plan import SpawnPlan
@@ -37,7 +39,6 @@ if TYPE_CHECKING:
     from wetware.serving.site import Site
     from wetware.spawn.process import ProcessHandle
     from wetware.spawn.process_info import ProcessInfo
-    from wetware.wasm.fiber import Fiber
     from wetware.wasm.isolation.guest import IsolatedGuest
     from wetware.wasm.streams.channel import Channel
     from wetware.wasm.streams.inputs import Input
@@ -72,6 +73,7 @@ class Process:
             "channel",
             "cid",
             "connection",
+            "direct_calls",
             "entry",
             "executor",
             "fiber",
@@ -109,6 +111,7 @@ class Process:
     ) -> None:
         self.executor = executor
         self.connection = None
+        self.direct_calls: DirectCalls | None = None
         self.site = None
         self.offer = Offer()
         self._id = 0
@@ -166,6 +169,13 @@ class Process:
         """All `Usage` counters to which the resource usage of this process is added."""
         return (self.usage, *self.above)
 
+    def open_direct_calls(self, capabilities: Mapping[str, object]) -> DirectCalls:
+        """Let the process call its capabilities without an RPC connection, until it ends."""
+        from wetware.host.direct_calls import DirectCalls  # loads the RPC layer, which most runs do not need
+
+        self.direct_calls = DirectCalls(capabilities, self.usages)
+        return self.direct_calls
+
     def begun(self) -> None:
         """Start counting the process toward the resource usage of its ancestors."""
         for usage in self.above:
@@ -173,6 +183,8 @@ class Process:
 
     def ended(self) -> None:
         """Record the process's final resource usage, after the process has stopped executing."""
+        if self.direct_calls is not None:
+            self.direct_calls.close()
         for usage in self.above if self._usage is None else (self._usage, *self.above):
             usage.ended(self.fiber)
 
@@ -268,6 +280,12 @@ class Process:
         self.executor.check_is_local(other)
         self.executor.apply(Unlink(self.entry, other.entry))
         return COMPLETED
+
+    def cpu_and_memory(self) -> tuple[float, int]:
+        """Return the process's own CPU time in seconds and its memory in bytes, faster than `info`."""
+        fiber = self.fiber
+        cpu_ns = fiber.cpu_now_ns() if isinstance(fiber, Fiber) else fiber.cpu_ns
+        return cpu_ns / 1e9, fiber.memory_bytes or fiber.size
 
     def info(self) -> ProcessInfo:
         """Return a snapshot of the process's state and usage."""

@@ -95,7 +95,7 @@ class SpawnPlan(ProcessSpec, total=False):
         local: the description of the node in the process's session; by default only the host name.
         requests: the channel that delivers HTTP requests to a web application's worker.
         application: the ASGI application that handles these requests.
-        usage: as in `NodeSpawnSpec`.
+        usage, trace: as in `NodeSpawnSpec`.
     """
 
     program: Required[Program]
@@ -111,6 +111,7 @@ class SpawnPlan(ProcessSpec, total=False):
     requests: Channel
     application: str
     usage: Usage | None
+    trace: Callable[[str], None] | None
 
 
 def plan_of(

@@ -11,28 +11,27 @@ Invariants:
    is preserved. If it does not stop within `INTERRUPT_GRACE_SECONDS`, the interpreter is killed, because a
    call into C or code that catches every exception cannot be interrupted. Repeated cancellation, which anyio
    delivers on every loop iteration, does not shorten the grace period.
-3. A request is sent completely even if its caller is cancelled. Otherwise the guest would read the next
-   request as the rest of the partial one.
-4. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
+3. The interpreter ends when its block exits, or after `idle` seconds without a snippet.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import inspect
 import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Self
 
+from wetware.base import snippet_request
 from wetware.base.keyword_arguments import check_names
 from wetware.base.renamed import renamed_keywords
-from wetware.base.snippet_request import MAX_FILE_BYTES
 from wetware.base.uninterrupted import uninterrupted
 from wetware.base.units import parse_duration
-from wetware.errors import BrokenError, ClosedError, LocalError, RemoteError
+from wetware.capnp.client import Client
+from wetware.errors import ClosedError, LocalError
+from wetware.host.process import Process
 from wetware.process.reasons import Exited, Killed, Limit
-from wetware.sandbox.replies import exceeded_limit, extract_reply, new_token, request, result_fields
+from wetware.sandbox.replies import exceeded_limit, framed, new_token, request, result_fields
 from wetware.sandbox.result import Result
 from wetware.sandbox.run import (
     DEFAULT_DEADLINE_SECONDS,
@@ -44,14 +43,15 @@ from wetware.sandbox.run import (
     initial_request,
     program_of,
 )
-from wetware.sandbox.running import collect
+from wetware.sandbox.session_streams import SessionStreams
 from wetware.sandbox.snapshots.saved import sessions_of
 from wetware.sandbox.tracing import trace_calls, traced_snippet
+from wetware.spawn.spec import capability_of
 from wetware.spawn.waiting import time_limit
 from wetware.wasm.limits import Limits
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Mapping
+    from collections.abc import Mapping
 
     from wetware.process.reasons import ExitReason
     from wetware.sandbox.snapshots.saved import SavedSession, Start
@@ -77,6 +77,12 @@ def _seconds(name: str, given: float | str) -> float:
 def expiry(after: float | str | None) -> float:
     """Return the Unix time at which a session expires, or 0 for never. Raises `LocalError`."""
     return 0.0 if after is None else time.time() + _seconds("expires", after)
+
+
+def _snippet_request(source: str, name: str, inputs: dict[str, object]) -> bytes:
+    if inputs:
+        return request({"source": source, "name": name, **inputs})
+    return framed(snippet_request.encode_next(source, name))
 
 
 class Interpreter:
@@ -117,22 +123,19 @@ class Interpreter:
                         "session"
                     )
         self._limits = Limits.of(spec.get("limits"))
-        self._granted_capabilities = [
-            *(spec.get("capabilities") or {}).values(),
-            spec.get("http"),
-            spec.get("tcp"),
-        ]
+        granted = [*(spec.get("capabilities") or {}).values(), spec.get("http"), spec.get("tcp")]
+        # Only a client can be on a leash that waits for approval.
+        self._granted_clients = [each for each in map(capability_of, granted) if isinstance(each, Client)]
         self._token = new_token()
         self._process: Any = None
         self._calls: TracedCalls | None = None
-        self._output, self._errors = bytearray(), bytearray()
-        self._changed = asyncio.Event()
+        self._streams: SessionStreams  # set together with `_process`
+        self._is_starting = False
         self._lock = asyncio.Lock()
         self._count = 0
-        self._reply: dict[str, Any] | None = None
-        self._sending: asyncio.Future[None] | None = None
+        self._cpu_used: float | None = None  # the process's CPU time after the last snippet, if still current
+        self._last_used = 0.0
         self._timer: asyncio.TimerHandle | None = None
-        self._tasks: list[asyncio.Task[Any]] = []
         self._kill_reason: ExitReason | None = None
         self._entered = False
         self._idle_task: asyncio.Task[Any] | None = None
@@ -165,15 +168,11 @@ class Interpreter:
         else:
             first |= {"environment": dict(options.get("env") or {}), "renewed": self._renewed}
         self._process = await self._node.spawn(program, stdin="pipe", stdout="pipe", stderr="pipe", **options)
-        self._tasks = [
-            asyncio.create_task(collect(self._process.stdout, self._output, self._changed.set)),
-            asyncio.create_task(collect(self._process.stderr, self._errors, self._changed.set)),
-            asyncio.create_task(self._process.monitor()),
-        ]
-        self._tasks[2].add_done_callback(lambda _: self._changed.set())
+        self._streams = SessionStreams(self._process, self._token)
+        self._is_starting, self._cpu_used = True, None
         try:
             # Send this now, so that the interpreter is ready when the first snippet arrives.
-            await self._send(first)
+            await self._streams.send(request(first))
         except BaseException:
             await self.close()
             raise
@@ -189,6 +188,7 @@ class Interpreter:
         """End the interpreter. Leaving its `async with` block does the same."""
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None
         if self._calls is not None:
             self._calls.end_open_calls()
         if self._process is None:  # never started
@@ -196,12 +196,12 @@ class Interpreter:
         try:
             await self._process.__aexit__(None, None, None)
         finally:
-            tasks = list(self._tasks)
+            tasks: list[asyncio.Task[Any]] = []
             if self._idle_task is not None and self._idle_task is not asyncio.current_task():
                 tasks.append(self._idle_task)
             for task in tasks:
                 task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await asyncio.gather(*tasks, self._streams.close(), return_exceptions=True)
 
     @property
     def alive(self) -> bool:
@@ -214,9 +214,9 @@ class Interpreter:
 
         If this object killed the process, the exit reason says why.
         """
-        if not self._tasks or not self._tasks[2].done():
+        if self._process is None or not self._streams.exit.done():
             return None
-        reason: ExitReason = self._tasks[2].result()
+        reason: ExitReason = self._streams.exit.result()
         return self._kill_reason if self._kill_reason is not None and isinstance(reason, Killed) else reason
 
     async def run(
@@ -244,33 +244,42 @@ class Interpreter:
             LocalError: An argument is invalid.
         """
         seconds = _seconds("timeout", timeout)
-        message = {
-            "source": source,
-            "stdin": as_bytes(stdin),
-            "values": dict(values or {}),
-            "files": {name: as_bytes(content) for name, content in (files or {}).items()},
-        }
-        async with self._exclusive():
-            self._count += 1
-            with traced_snippet(self._node, self._calls) as traced:
-                result = await self._run({**message, "name": f"<snippet {self._count}>"}, seconds)
-                if traced is not None:
-                    traced.ended(result.reason, ok=result.ok)
-            return result
-
-    @contextlib.asynccontextmanager
-    async def _exclusive(self) -> AsyncIterator[None]:
-        """Acquire exclusive use of the interpreter. Raises `ClosedError` if it has ended."""
+        inputs: dict[str, object] = {}
+        if (content := as_bytes(stdin)) or values or files or not isinstance(source, str):
+            inputs = {
+                "stdin": content,
+                "values": dict(values or {}),
+                "files": {name: as_bytes(content) for name, content in (files or {}).items()},
+            }
         async with self._lock:
-            await self._wake()
-            if not self.alive:
-                raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
-            if self._timer is not None:
-                self._timer.cancel()
+            await self._check_alive()
             try:
-                yield
+                self._count += 1
+                encoded = _snippet_request(source, f"<snippet {self._count}>", inputs)
+                with traced_snippet(self._node, self._calls) as traced:
+                    failed = await self._wait_until_started(seconds) if self._is_starting else None
+                    result = failed or await self._run(encoded, seconds)
+                    if traced is not None:
+                        traced.ended(result.reason, ok=result.ok)
+                return result
             finally:
                 self._start_idle_timer()
+
+    async def _wait_until_started(self, seconds: float) -> Result | None:
+        """Run an empty snippet, so that the first real one is not charged for the start of the process.
+
+        Return its result if the process has ended or has not started in time, otherwise None.
+        """
+        self._is_starting = False
+        result = await self._run(_snippet_request("None", "<start>", {}), seconds)
+        is_late = isinstance(result.reason, Limit) and result.reason.which == "deadline"
+        return result if is_late or not self.alive else None
+
+    async def _check_alive(self) -> None:
+        """Wake the process for a caller that holds the lock. Raises `ClosedError` if it has ended."""
+        await self._wake()
+        if not self.alive:
+            raise ClosedError(f"this interpreter has ended ({self.ended}); create a new one")
 
     async def _wake(self) -> None:
         """Restart the process if it was suspended to save memory. Overridden by `NamedInterpreter`."""
@@ -298,8 +307,12 @@ class Interpreter:
 
     async def _capture_state(self) -> SavedSession:
         sessions = sessions_of(self._node)
-        async with self._exclusive():
-            capture = await self._capture_process()
+        async with self._lock:
+            await self._check_alive()
+            try:
+                capture = await self._capture_process()
+            finally:
+                self._start_idle_timer()
         return await sessions.snapshot_from_capture(
             capture, self._limits
         )  # outside the lock: snippets can run again
@@ -309,7 +322,9 @@ class Interpreter:
 
         The caller must hold the lock.
         """
-        return await sessions_of(self._node).capture_when_idle(self._process, self._send({"rest": True}))
+        self._cpu_used = None  # the next snippet must not be charged for the snapshot
+        prepare = self._streams.send(request({"rest": True}))
+        return await sessions_of(self._node).capture_when_idle(self._process, prepare)
 
     async def fork(self, count: int = 1, *, same_random: bool = False) -> list[Interpreter]:
         """Create independent copies of this interpreter, with the same state, grants and limits.
@@ -340,18 +355,24 @@ class Interpreter:
             raise
         return forks
 
-    async def _run(self, message: dict[str, object], seconds: float) -> Result:
-        started, used = time.monotonic(), (await self._info()).cpu
-        self._output.clear()
-        self._errors.clear()
-        self._reply = None
+    async def _run(self, message: bytes, seconds: float) -> Result:
+        started, used, self._cpu_used = time.monotonic(), self._cpu_used, None
+        if used is None:
+            used, _ = await self._cpu_and_memory()
+        streams = self._streams
+        streams.clear()
         stopped: ExitReason | None = None
         try:
-            async with time_limit(seconds, self._granted_capabilities) as limit:
-                await self._send(message)
-                reply = await self._wait_for_reply(checked=True)
+            is_sent = streams.send_and_run(message)
+            if (reply := streams.complete_reply()) is not None:
+                await asyncio.sleep(0)  # or a loop of short snippets would starve other tasks
+            else:
+                async with time_limit(seconds, self._granted_clients) as limit:
+                    if not is_sent:
+                        await streams.send(message)
+                    reply = await streams.wait_for_reply(self._output_limit, checked=True)
             if reply is None and self.alive:
-                size = len(self._output) + len(self._errors)
+                size = len(streams.output) + len(streams.errors)
                 stopped = Limit("output", size, self._output_limit)
                 reply = await self._interrupt(stopped)
         except TimeoutError:
@@ -363,8 +384,9 @@ class Interpreter:
             # Without `uninterrupted`, a second cancellation would make `_interrupt` kill the process.
             await uninterrupted(self._interrupt(Killed()))
             raise
-        info = await self._info()
-        output, errors = self._output[:], self._errors.replace(self._token.encode(), b"")
+        cpu, memory = await self._cpu_and_memory()
+        self._cpu_used = cpu
+        output, errors = streams.output[:], streams.errors.replace(self._token.encode(), b"")
         reason = self._reason(reply, stopped)
         if isinstance(reason, Exited):
             reason = exceeded_limit(reply, output, self._token) or reason
@@ -376,8 +398,8 @@ class Interpreter:
             stderr_bytes=bytes(errors),
             reason=reason,
             **result_fields(reply),
-            cpu=info.cpu - used,
-            memory=info.memory,
+            cpu=max(0.0, cpu - used),
+            memory=memory,
             seconds=time.monotonic() - started,
         )
 
@@ -391,54 +413,12 @@ class Interpreter:
             return Limit("memory", None, self._limits.memory, str(Exited(1)))
         return Exited(1 if reply.get("failed") else 0)
 
-    async def _send(self, content: dict[str, object]) -> None:
-        # Write in a shielded task: a cancelled caller must not leave half a request in the pipe.
-        self._sending = asyncio.ensure_future(self._write(request(content), self._sending))
-        await asyncio.shield(self._sending)
-
-    async def _write(self, content: bytes, before: asyncio.Future[None] | None) -> None:
-        """Write a request to the guest's stdin once the previous write, `before`, has finished."""
-        if before is not None:
-            await before
-        try:
-            await self._process.stdin.write(content)
-        # the process is exiting or has exited
-        except (BrokenPipeError, RemoteError, BrokenError, ClosedError):
-            await asyncio.wait([self._tasks[2]])
-
-    async def _wait_for_reply(self, *, checked: bool) -> dict[str, Any] | None:
-        """Wait for the snippet's reply.
-
-        Return None if the process ended without a reply, or wrote too much output. If `checked` is true, the
-        snippet's output limit applies. Otherwise a higher limit applies, whose only purpose is to protect the
-        host's memory.
-        """
-        while True:
-            self._changed.clear()
-            # An earlier wait that timed out may already have removed the reply from the output, so remember
-            # it.
-            if self._reply is None:
-                self._reply = extract_reply(self._output, self._token)
-            reply = self._reply
-            if reply is not None and self._token.encode() in self._errors:
-                return reply
-            if not self.alive:
-                await asyncio.wait(self._tasks[:2])
-                return reply or extract_reply(self._output, self._token)
-            size = len(self._output) + len(self._errors)
-            if size > self._output_limit + 2 * MAX_FILE_BYTES:
-                return None
-            replies = reply is not None or self._token.encode() in self._output
-            if checked and size > self._output_limit and not replies:
-                return None
-            await self._changed.wait()
-
     async def _interrupt(self, why: ExitReason) -> dict[str, Any] | None:
         """Interrupt the snippet and return its reply, or None if the process had to be killed."""
         try:
             async with asyncio.timeout(INTERRUPT_GRACE_SECONDS):
-                await self._send({"interrupt": True})
-                reply = await self._wait_for_reply(checked=False)
+                await self._streams.send(request({"interrupt": True}))
+                reply = await self._streams.wait_for_reply(self._output_limit, checked=False)
             if reply is not None:
                 return reply
         except TimeoutError:
@@ -447,7 +427,7 @@ class Interpreter:
             await self._kill(why)
             raise
         await self._kill(why)
-        await asyncio.wait(self._tasks)
+        await self._streams.read_to_end()
         return None
 
     async def _kill(self, why: ExitReason) -> None:
@@ -456,17 +436,27 @@ class Interpreter:
         if inspect.isawaitable(ended):
             await ended
 
-    async def _info(self) -> Any:
+    async def _cpu_and_memory(self) -> tuple[float, int]:
+        if isinstance(self._process, Process):
+            return self._process.cpu_and_memory()
         info = self._process.info()
-        return await info if inspect.isawaitable(info) else info
+        info = await info if inspect.isawaitable(info) else info
+        return info.cpu, info.memory
 
     def _start_idle_timer(self) -> None:
         """Start the timer that calls `_on_idle_timeout` after `idle` seconds without a snippet."""
+        self._last_used = time.monotonic()
+        if self._timer is None:  # a running timer is left alone, which is faster than replacing it
+            self._timer = asyncio.get_running_loop().call_later(self._idle, self._check_idle)
 
-        def end() -> None:
+    def _check_idle(self) -> None:
+        self._timer = None
+        if self._lock.locked():  # its holder starts the timer again, or closes the interpreter
+            return
+        if (left := self._last_used + self._idle - time.monotonic()) > 0:
+            self._timer = asyncio.get_running_loop().call_later(left, self._check_idle)
+        else:
             self._idle_task = asyncio.ensure_future(self._on_idle_timeout())
-
-        self._timer = asyncio.get_running_loop().call_later(self._idle, end)
 
     async def _on_idle_timeout(self) -> None:
         await self._kill(Limit("idle", self._idle, self._idle))

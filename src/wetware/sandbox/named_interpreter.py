@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from typing import TYPE_CHECKING, Any
 
 from wetware.errors import LocalError, WetwareError
@@ -57,7 +58,6 @@ class NamedInterpreter(Interpreter):
         self._full_spec = spec
         self._session_lock: SessionLock | None = None
         self._suspended = False
-        self._last_used = 0.0
 
     @property
     def _sessions(self) -> SessionStore:
@@ -101,14 +101,10 @@ class NamedInterpreter(Interpreter):
         given = self._spec.get("limits")
         return start.limits if given is None else Limits.of(given)
 
-    def _start_idle_timer(self) -> None:
-        super()._start_idle_timer()
-        self._last_used = asyncio.get_running_loop().time()
-
     async def _on_idle_timeout(self) -> None:
         async with self._lock:
             # while waiting for the lock
-            is_used = asyncio.get_running_loop().time() < self._last_used + self._idle / 2
+            is_used = time.monotonic() < self._last_used + self._idle / 2
             if is_used or self._suspended or not self.alive:
                 return
             try:

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from wetware.errors import BrokenError
+from wetware.host.process import Process
 from wetware.process.reasons import NodeLost
 from wetware.sandbox.replies import extract_reply
 from wetware.wasm.streams.outputs import Capture
@@ -133,6 +134,8 @@ class ActiveRun:
 
     async def _wait_briefly(self) -> ExitReason | None:
         """Return the exit reason if the process ends within `SHORT_RUN_SECONDS`, otherwise None."""
+        if isinstance(self.process, Process) and self.process.direct_calls is not None:
+            self.process.executor.run_now()
         if (ended := self.process.reason) is not None:
             return cast("ExitReason", ended)
         try:

@@ -32,7 +32,7 @@ from wetware.capnp.runtime import Server
 from wetware.errors import LimitError, LocalError
 from wetware.schema.host_object_capnp import HostObject_Server
 from wetware.spawn.spec import capability_of
-from wetware.spawn.typed import bind
+from wetware.spawn.typed import convert_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -160,7 +160,7 @@ class _ExportedObject(HostObject_Server):
             return _error_reply(ValueError(f"the arguments are larger than {limit} bytes"))
         try:
             positional, named = plain_data.decode(bytes(arguments))
-            bound = bind(function, positional, named)
+            args, kwargs = convert_arguments(function, positional, named)
             self._allowance.consume(method)
         except LimitError as error:
             return _error_reply(PermissionError(str(error)))
@@ -170,7 +170,7 @@ class _ExportedObject(HostObject_Server):
             if number:
                 _idempotency_key.set(number)
             try:
-                result = function(*bound.args, **bound.kwargs)
+                result = function(*args, **kwargs)
                 if inspect.isawaitable(result):
                     result = await result
                 return {"result": plain_data.encode(result)}

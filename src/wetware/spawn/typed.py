@@ -12,21 +12,58 @@ import enum
 import inspect
 import types
 import typing
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping, Sequence
 
-__all__ = ["bind"]
+__all__ = ["bind", "convert_arguments"]
+
+
+_SCALAR_TYPES: Final = frozenset({str, int, float, bool, bytes})
+
+
+class _Declaration(NamedTuple):
+    """A function's signature and type hints.
+
+    Attributes:
+        positional: The name and type of each parameter, if all of them can be passed by position.
+    """
+
+    signature: inspect.Signature
+    hints: dict[str, Any]
+    positional: tuple[tuple[str, Any], ...] | None
+
+
+_functions: Final[WeakKeyDictionary[object, _Declaration]] = WeakKeyDictionary()
+_methods: Final[WeakKeyDictionary[object, _Declaration]] = WeakKeyDictionary()
+"""The declarations of bound methods, by their underlying function."""
+
+
+def convert_arguments(
+    function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
+) -> tuple[Sequence[Any], Mapping[str, Any]]:
+    """Return the positional and keyword arguments to call a function with. Raises like `bind`."""
+    parameters = _declaration(function).positional
+    if (
+        parameters is not None
+        and named == {}
+        and type(positional) is list
+        and len(positional) == len(parameters)
+    ):
+        pairs = zip(positional, parameters, strict=True)
+        return [_convert(value, kind, name) for value, (name, kind) in pairs], named
+    bound = bind(function, positional, named)
+    return bound.args, bound.kwargs
 
 
 def bind(
     function: Callable[..., Any], positional: list[Any], named: dict[str, Any]
 ) -> inspect.BoundArguments:
     """Bind and convert the arguments. Raises `TypeError` with a message that is safe for the caller."""
-    signature = inspect.signature(function)
+    signature, declared, _ = _declaration(function)
     bound = signature.bind(*positional, **named)
-    declared = _type_hints(function)
     for name, value in bound.arguments.items():
         kind = declared.get(name, Any)
         match signature.parameters[name].kind:
@@ -39,6 +76,21 @@ def bind(
     return bound
 
 
+def _declaration(function: Callable[..., Any]) -> _Declaration:
+    """Return a function's signature and type hints. Reading them takes longer than the rest of a call."""
+    cache, key = (_methods, function.__func__) if inspect.ismethod(function) else (_functions, function)
+    is_cacheable = inspect.isfunction(key)
+    found = cache.get(key) if is_cacheable else None
+    if found is None:
+        signature, hints = inspect.signature(function), _type_hints(function)
+        is_positional = all(each.kind <= each.POSITIONAL_OR_KEYWORD for each in signature.parameters.values())
+        positional = tuple((name, hints.get(name, Any)) for name in signature.parameters)
+        found = _Declaration(signature, hints, positional if is_positional else None)
+        if is_cacheable:
+            cache[key] = found
+    return found
+
+
 def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
     target = function if inspect.isroutine(function) else type(function).__call__
     try:
@@ -49,6 +101,8 @@ def _type_hints(function: Callable[..., Any]) -> dict[str, Any]:
 
 def _convert(value: Any, kind: Any, name: str) -> Any:
     """Convert a value to the type `kind`. Raises `TypeError`, which refers to the value as `name`."""
+    if type(value) is kind and kind in _SCALAR_TYPES:
+        return value
     if kind is Any or kind is inspect.Parameter.empty or kind is object:
         return value
     origin, inner = typing.get_origin(kind), typing.get_args(kind)

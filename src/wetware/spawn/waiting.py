@@ -14,6 +14,7 @@ from wetware.spawn.spec import capability_of
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Iterable
+    from contextlib import AbstractAsyncContextManager
 
 __all__ = ["deadline_of", "time_limit"]
 
@@ -31,15 +32,16 @@ def deadline_of(seconds: float | None, given: Iterable[object]) -> Deadline | No
     return Deadline(seconds, lambda: sum(watch.seconds for watch in watches)) if watches else None
 
 
-@contextlib.asynccontextmanager
-async def time_limit(seconds: float, given: Iterable[object]) -> AsyncIterator[asyncio.Timeout]:
+def time_limit(seconds: float, given: Iterable[object]) -> AbstractAsyncContextManager[asyncio.Timeout]:
     """Like `asyncio.timeout`, but pause while any of the `given` capabilities waits for approval."""
-    deadline = deadline_of(seconds, given)
+    deadline = deadline_of(seconds, given) if given else None
+    return asyncio.timeout(seconds) if deadline is None else _pausing_time_limit(seconds, deadline)
+
+
+@contextlib.asynccontextmanager
+async def _pausing_time_limit(seconds: float, deadline: Deadline) -> AsyncIterator[asyncio.Timeout]:
     loop = asyncio.get_running_loop()
-    async with asyncio.timeout(seconds if deadline is None else None) as limit:
-        if deadline is None:
-            yield limit
-            return
+    async with asyncio.timeout(None) as limit:
 
         def check_deadline() -> None:
             if left := deadline.seconds_left():

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from wetware.wasm.wasi.setup import WasiSetup
     from wetware.wasm.wasi2.network import Network
 
-__all__ = ["Caller", "Guest"]
+__all__ = ["Caller", "Guest", "ObjectCalls"]
 
 
 class IdleCallback(Protocol):
@@ -35,6 +35,28 @@ class IdleCallback(Protocol):
 
     def __call__(self, fiber: Any, /) -> object:
         """Take the snapshot."""
+
+
+class ObjectCalls(Protocol):
+    """A process's direct calls to its granted functions and objects (`wasi2/object_calls.py`).
+
+    Attributes:
+        replies_read: The number of replies that the guest has taken.
+    """
+
+    replies_read: int
+
+    def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
+        """Queue a call under a number that the guest has chosen. Return False if it is not accepted."""
+
+    def take(self, waker: Waker, number: int) -> str | None:
+        """Remove and return a call's reply. Return None if there is none yet; the fiber will be woken."""
+
+    def first_answered(self, waker: Waker) -> int | None:
+        """Return the number of the oldest unread reply. If there is none, the fiber will be woken."""
+
+    def cancel(self, waker: Waker, number: int) -> None:
+        """Cancel a call, or discard its reply. An unknown number is ignored."""
 
 
 class Caller(Waker, Protocol):
@@ -60,6 +82,7 @@ class Caller(Waker, Protocol):
         limits: The process's limits.
         wasi: The arguments, environment and directories; None if the program imports no function for them.
         network: The network that the guest's sockets reach.
+        calls: The process's direct calls; None if it must make all calls over its RPC connection.
         interrupt: Interrupts the guest's computation; None unless the guest has enabled interrupts.
         handles: A component's resource table.
         threads: The scheduler of a Python process's threads; None until it creates one or waits for a lock.
@@ -91,6 +114,7 @@ class Caller(Waker, Protocol):
     limits: Limits
     wasi: WasiSetup | None
     network: Network | None
+    calls: ObjectCalls | None
     interrupt: Callable[[], None] | None
     handles: Any
     threads: Threads | None

@@ -333,7 +333,7 @@ class Fiber(FiberStreams):
         try:
             if not self.store:
                 self._create()
-            elif self.interrupt is not None:
+            elif self.interrupt is not None and self.future:  # an idle guest is about to read that input
                 self.interrupt_if_requested()
             threads = self.threads
             if threads is not None:

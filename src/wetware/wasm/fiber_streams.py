@@ -8,6 +8,7 @@ from wetware.wasm.streams.channel import Listener
 from wetware.wasm.wasi import abi
 
 if TYPE_CHECKING:
+    from wetware.wasm.caller import ObjectCalls
     from wetware.wasm.streams.channel import Channel, Reader
     from wetware.wasm.streams.inputs import Input
     from wetware.wasm.streams.outputs import Output
@@ -27,8 +28,8 @@ class FiberStreams:
     """
 
     __slots__ = (
-        *("_emptied", "_reader", "application", "deferred_channel", "inputs", "nonblocking", "outputs"),
-        *("store", "streams"),
+        *("_emptied", "_reader", "application", "calls", "deferred_channel", "inputs", "nonblocking"),
+        *("outputs", "store", "streams"),
     )
 
     def __init__(self, stdin: Input, stdout: Output, stderr: Output) -> None:
@@ -37,7 +38,8 @@ class FiberStreams:
         self.streams = abi.CHANNEL  # how many of the lowest descriptors are initially streams
         self.deferred_channel: tuple[Channel, bool] | None = None  # True: behind a listener
         self._reader: Reader | None = None  # the guest's end of the stream from its host
-        self._emptied = 0  # the reader's `emptied` count at the last `take_response_count`
+        self._emptied = 0  # the number of responses at the last `take_response_count`
+        self.calls: ObjectCalls | None = None
         self.nonblocking = _NO_STREAMS
         self.application = ""  # the ASGI application to serve, `MODULE:NAME` or `NAME`; empty for none
         self.store = 0  # the wasmtime store, which is set up for the streams that exist at its creation
@@ -88,11 +90,12 @@ class FiberStreams:
             output.suspend()
 
     def take_response_count(self) -> int:
-        """Return how often the guest has emptied its input buffer since this method was last called."""
+        """Return how often the guest has emptied its input buffer or read a reply since the last call."""
         if self._reader is None:
             return 0
-        emptied, self._emptied = self._emptied, self._reader.emptied
-        return self._emptied - emptied
+        before = self._emptied
+        self._emptied = self._reader.emptied + (0 if self.calls is None else self.calls.replies_read)
+        return self._emptied - before
 
     def close_streams(self) -> None:
         """Close all streams, because the process has ended."""

@@ -20,11 +20,15 @@ Invariants:
    fiber is queued; then they are processed right after the slice. So a call and its response need no loop
    iteration. That host work is not charged to the process. After `Thresholds.quantum`, the loop's other tasks
    get a turn.
+5. A task that has started or woken a fiber, and would only wait for it, can run it at once (`run_now`). That
+   saves loop iterations, and the fiber and its callbacks see no difference.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import contextvars
 import time
 from collections import deque
 from threading import get_ident
@@ -35,7 +39,6 @@ from wetware.wasm.gil_yield import GilYield
 from wetware.wasm.hostcall import CURRENT_FIBERS
 
 if TYPE_CHECKING:
-    import asyncio
     from collections.abc import Callable
     from threading import Lock
 
@@ -49,6 +52,9 @@ __all__ = ["AFFINITY_THRESHOLD", "LoopThread"]
 AFFINITY_THRESHOLD: Final = 8
 BLOCKING_PENALTY_FACTOR: Final = 10
 """The penalty for blocking the loop, as a multiple of the time for which it was blocked."""
+
+_enter_task: Final = asyncio.tasks._enter_task  # noqa: SLF001 - documented for extensions
+_leave_task: Final = asyncio.tasks._leave_task  # noqa: SLF001 - documented for extensions
 
 
 class LoopThread:
@@ -92,6 +98,7 @@ class LoopThread:
         self._running = False  # this thread is in `_run`
         self._processing = False  # this thread is in `run_callbacks`
         self._quantum_start = 0
+        self._start_timer: asyncio.TimerHandle | None = None
 
     # --- which fibers run here ---
     def take(self, fiber: Fiber) -> bool:
@@ -189,10 +196,42 @@ class LoopThread:
             self._gil_yield.begin()
 
     # --- running them ---
+    @property
+    def is_running(self) -> bool:
+        """Whether the event loop's thread is running fibers or their callbacks."""
+        return self._running
+
+    def start_soon(self, fiber: Fiber) -> None:
+        """Queue a new fiber for `run_now`, or else for the next loop iteration. Call this on that thread."""
+        with self._lock:
+            fiber.state = "ready"
+            self._ready.append(fiber)
+        if not self._running and self._start_timer is None:
+            # A timer, because a cancelled `call_soon` would stay in the loop's queue and make it look busy.
+            self._start_timer = self._loop.call_later(0, self._run)
+
+    def run_now(self, wake: Callable[[], object] | None = None) -> None:
+        """Call `wake`, and run the queued fibers within the current task (invariant 5)."""
+        task = asyncio.current_task(self._loop)
+        assert task is not None
+        self._running = True  # so that `take` schedules nothing
+        try:
+            if wake is not None:
+                wake()
+        finally:
+            _leave_task(self._loop, task)
+            try:
+                contextvars.Context().run(self._run)  # host functions must not see the task's variables
+            finally:
+                _enter_task(self._loop, task)
+
     def _run(self) -> None:
         """Run queued fibers for at most `Thresholds.quantum`. Any others wait for the next loop iteration."""
         self._quantum_start = begun = now = time.monotonic_ns()
         self._running = True
+        if self._start_timer is not None:
+            self._start_timer.cancel()
+            self._start_timer = None
         quantum = self.thresholds.quantum
         try:
             while self._ready and now - begun < quantum:

@@ -122,11 +122,29 @@ class Scheduler:
         if deadline is not None:
             self.clock.expire_at(fiber, time.monotonic_ns() + int(min(deadline, MAX_DEADLINE_SECONDS) * 1e9))
         if self.loop_thread.should_start_inline(fiber):
+            if fiber.calls is not None and fiber.program.reads_first:
+                # Its host functions could not run now, in the middle of an update of the process table.
+                self.loop_thread.start_soon(fiber)
+                return None
             fiber.state = "running"
             return self._turn(fiber, len(self._threads))
         with self._lock:
             self._queue(fiber, self._woken)
         return None
+
+    def run_now(self, wake: Callable[[], object] | None = None) -> None:
+        """Like `LoopThread.run_now`, and also report the ends of fibers before returning."""
+        if self.loop_thread.is_running:  # the caller is a host function, and the queued fibers follow it
+            if wake is not None:
+                wake()
+            return
+        with self._lock:
+            was_reporting, self._reporting = self._reporting, True
+        try:
+            self.loop_thread.run_now(wake)
+        finally:
+            if not was_reporting:
+                self._report_all()
 
     def prestart(self, fiber: Fiber) -> None:
         """Prestart a fiber at the lowest priority. After the fiber blocks, `start` can continue it."""

@@ -25,6 +25,7 @@ import json
 import marshal
 import os
 import sys
+import zlib
 from collections.abc import Callable
 from functools import partial
 from types import CodeType, ModuleType
@@ -40,6 +41,25 @@ EXCLUDED_PREFIXES = (
     *("test", "idlelib", "tkinter", "lib2to3", "ensurepip", "turtledemo", "__pycache__", "pydoc_data"),
     *("site-packages", "curses", "config-"),
 )
+# The snapshot's size counts towards each process's memory limit, so code that processes rarely load is
+# compressed: these modules are large and seldom used, or are executed once, during the build.
+COMPRESSED_PREFIXES = (
+    *("_pydatetime", "_pydecimal", "_pyio", "_pyrepl", "argparse", "asyncio", "configparser", "difflib"),
+    *(
+        "doctest",
+        "encodings.",
+        "imaplib",
+        "inspect",
+        "ipaddress",
+        "mailbox",
+        "optparse",
+        "pdb",
+        "pickletools",
+    ),
+    *("pydoc", "turtle", "typing", "unittest", "urllib", "venv", "wetware", "xmlrpc", "zipfile"),
+)
+_ZLIB_HEADER = b"\x78"
+"""The first byte of compressed code. Marshalled code starts with "c", possibly with the high bit set."""
 
 
 def _collect(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, bytes]]:
@@ -65,7 +85,8 @@ def _collect(root: str, prefix: str, optimize: int) -> dict[str, tuple[bool, byt
                     )
                 except (SyntaxError, ValueError):  # some library files are deliberately invalid
                     continue
-            found[name] = package, marshal.dumps(code)
+            content = marshal.dumps(code)
+            found[name] = package, zlib.compress(content) if name.startswith(COMPRESSED_PREFIXES) else content
     return found
 
 
@@ -95,7 +116,10 @@ class _SnapshotImporter(importlib.abc.MetaPathFinder, importlib.abc.InspectLoade
         return importlib.machinery.ModuleSpec(fullname, self, is_package=found[0], origin="snapshot")
 
     def get_code(self, fullname: str) -> CodeType:
-        code: CodeType = marshal.loads(self.modules[fullname][1])  # noqa: S302 - compiled by this module at build time
+        content = self.modules[fullname][1]
+        if content.startswith(_ZLIB_HEADER):
+            content = zlib.decompress(content)
+        code: CodeType = marshal.loads(content)  # noqa: S302 - compiled by this module at build time
         return code
 
     def get_source(self, _fullname: str) -> None:
@@ -137,6 +161,7 @@ import warnings  # noqa: E402
 import wetware.guest.functions  # noqa: E402 - as the next but one
 import wetware.guest.serving.warm_up  # noqa: E402 - as the next
 import wetware.guest.session  # noqa: E402 - 70 ms, which no process has to spend
+import wetware.guest.snippet_warm_up  # noqa: E402 - likewise
 import wetware.guest.snippets  # noqa: E402 - likewise
 import wetware.schema.host_object_capnp  # noqa: E402 - likewise
 from wetware.guest import host, loop, threads  # noqa: E402
@@ -149,6 +174,7 @@ from wetware.guest.runner import (  # noqa: E402
     os_functions,
     permanent_objects,
     preload,
+    ready_modules,
     time_format,
     time_zone,
 )
@@ -327,6 +353,7 @@ class WitWorld(wit_world.WitWorld):  # type: ignore[misc]  # an untyped base cla
             loader,
             SNAPSHOT_IMPORTER,
         ]
+        ready_modules.enable(sys.meta_path[: sys.meta_path.index(SNAPSHOT_IMPORTER) + 1], contents)
         if len(loader.files) > 1:  # also lets `importlib.metadata` find the packages
             sys.path.append(os.path.abspath(name))  # noqa: PTH100 - as above
         if imports:
@@ -432,7 +459,7 @@ def _run_and_finalize(work: Callable[[], bool]) -> tuple[int, bool] | None:
 def _warm_up() -> None:
     """Run empty programs, so that CPython specialises the startup bytecode before the snapshot.
 
-    See `snippets.prepare`.
+    See `snippet_warm_up.py`.
     """
     for _ in range(4):
         loader = _ProgramImporter({"__main__.py": b"nothing = None\n"}, "__main__.py", "rehearsal.py")
@@ -440,9 +467,19 @@ def _warm_up() -> None:
         exec(loader.get_code("__main__"), ModuleType("__main__").__dict__)  # noqa: S102 - as `run` does
 
 
+def _prepare_common_modules() -> None:
+    """Make the common modules ready, as a process would import them."""
+    del sys.modules["zlib"]  # only `SNAPSHOT_IMPORTER` uses this instance
+    path, sys.path[:] = sys.path[:], []  # so that the modules come from the snapshot
+    ready_modules.prepare(ready_modules.COMMON_MODULES)
+    sys.path[:] = path
+
+
 _warm_up()
-wetware.guest.snippets.prepare()
+wetware.guest.snippet_warm_up.warm_up()
 wetware.guest.serving.warm_up.warm_up()
+_prepare_common_modules()
+loop.prepare_loop()
 
 # The builder captures `random.seed`, and calls it at the start of each process. The real function would make
 # twenty host calls there, so hide it during the build.

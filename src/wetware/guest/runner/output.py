@@ -11,7 +11,6 @@ Invariants:
 
 from __future__ import annotations
 
-import contextlib
 import io
 import sys
 from typing import Any, Final
@@ -78,8 +77,10 @@ def flush_output() -> bool:
     The streams may be None or closed, which standard Python also tolerates at exit.
     """
     for stream in _opened_streams.values():  # the program may have replaced `sys.stdout`
-        with contextlib.suppress(Exception):
+        try:  # noqa: SIM105 - `suppress` takes longer than the flush
             stream.flush()
+        except Exception:  # noqa: BLE001, S110 - as above
+            pass
     done = True
     for name in ("stdout", "stderr"):
         current = getattr(sys, name, None)

@@ -23,32 +23,45 @@ __all__ = ["record_permanent_objects"]
 _TRANSIENT_TYPES: Final = frozenset(
     (GeneratorType, CoroutineType, AsyncGeneratorType, FrameType, TracebackType)
 )
+_UNTRACKED_TYPES: Final = (tuple, str, CodeType)
 _MARK: Final = b"wetware's lasting ", b"objects\n"
 """The marker at the start of the list. It is split in two so that the host finds no other copy."""
 
-_permanent_objects: Final[list[object]] = []
+_permanent_objects: Final[list[list[object]]] = []
 _encoded_lists: Final[list[bytes]] = []
 
 
 def record_permanent_objects() -> None:
     """Record all current objects and keep them alive, so that the host can make them immortal."""
-    found = {id(each): each for each in gc.get_objects() if type(each) not in _TRANSIENT_TYPES}
-    for each in gc.get_referents(*found.values()):
-        if isinstance(each, tuple | str | CodeType):
-            found[id(each)] = each
-    codes = [each for each in found.values() if isinstance(each, CodeType)]
-    for code in codes:  # the list grows during the loop
-        for each in code.co_consts:
-            if id(each) not in found:
-                found[id(each)] = each
-                if isinstance(each, CodeType):
-                    codes.append(each)
+    tracked = gc.get_objects()
+    found: list[object] = []
+    seen = bytearray()  # a bit for every 8 bytes of memory. A set would add megabytes to the snapshot.
+
+    def add(each: object) -> None:
+        index, bit = id(each) >> 6, 1 << (id(each) >> 3 & 7)
+        if index >= len(seen):
+            seen.extend(bytes(index + 1 - len(seen)))
+        if not seen[index] & bit:
+            seen[index] |= bit
+            found.append(each)
+
+    for owner in tracked:
+        if type(owner) not in _TRANSIENT_TYPES:
+            add(owner)
+            for each in gc.get_referents(owner):
+                if isinstance(each, _UNTRACKED_TYPES):
+                    add(each)
+    del tracked
     instructions = array("I")
-    for code in codes:
-        instructions.extend(_mortal_loads(code))
-    _permanent_objects.extend(found.values())
+    for code in found:  # the list grows during the loop
+        if isinstance(code, CodeType):
+            instructions.extend(_mortal_loads(code))
+            for each in code.co_consts:
+                add(each)
+    seen.clear()  # its cell is among the permanent objects
+    _permanent_objects.append(found)
     numbers = array("I", (len(found), len(instructions), _LOAD, _LOAD_IMMORTAL))
-    _encoded_lists.append(b"".join((*_MARK, numbers, array("I", found), instructions)))
+    _encoded_lists.append(b"".join((*_MARK, numbers, array("I", map(id, found)), instructions)))
 
 
 _opcodes: Final[Any] = opcode  # specialised opcodes have only private names

@@ -46,10 +46,11 @@ class Call:
     whether the function has a result.
     """
 
-    __slots__ = ("_function", "arguments", "count", "result", "returns")
+    __slots__ = ("_function", "arguments", "count", "path", "result", "returns")
 
     def __init__(self, arguments: list[bytes], *, returns: bool = True) -> None:
         self.returns = returns
+        self.path: list[bytes] = []
         self._function = ctypes.create_string_buffer(capi.COMPONENT_FUNC_SIZE)
         self.count = len(arguments)
         self.arguments = ctypes.create_string_buffer(b"".join(arguments), 32 * max(1, self.count))
@@ -70,8 +71,13 @@ class Call:
         capi.component_export_index_delete(index)
         if not found:
             raise RuntimeError(f"export {path[-1].decode()} is not a function")
+        self.path = path
+        return self.repeat(context, error)
+
+    def repeat(self, context: int, error: int) -> int:
+        """Start another call of the export that `begin` has found, and return the call's future."""
         return capi.component_func_call_async(
-            *(function, context, ctypes.addressof(self.arguments), self.count),
+            *(ctypes.addressof(self._function), context, ctypes.addressof(self.arguments), self.count),
             *(ctypes.addressof(self.result), int(self.returns), error),
         )
 

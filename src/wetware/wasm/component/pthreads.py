@@ -73,6 +73,7 @@ _REPLACED_NAMES: Final = frozenset(
 _RELEASE_GIL: Final = frozenset(
     {
         *(("ww:guest/host", name) for name in ("wait", "exchange", "serve", "inputs", "request")),
+        ("ww:guest/host", "call-object"),
         (THREADS_INTERFACE, "yield-turn"),
     }
 )

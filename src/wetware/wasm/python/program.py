@@ -311,8 +311,11 @@ class PythonProgram(InstanceProgram):
         """Resume an idle process if it has input to read. Return None if there is no input yet."""
         if fiber.inputs[0].available(fiber) is None:
             return None
-        fiber.keep = call = Call([])
-        fiber.future = call.begin(fiber.context, instance, _RESUME_EXPORT, error)
+        if isinstance(fiber.keep, Call) and fiber.keep.path is _RESUME_EXPORT:
+            fiber.future = fiber.keep.repeat(fiber.context, error)
+        else:
+            fiber.keep = call = Call([])
+            fiber.future = call.begin(fiber.context, instance, _RESUME_EXPORT, error)
         return 0
 
     def _snapshot_after_load(self, fiber: Guest) -> None:

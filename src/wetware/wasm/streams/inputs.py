@@ -145,6 +145,33 @@ class PipeInput:
             if view:
                 await self._has_space.wait()
 
+    def feed_nowait(self, content: bytes) -> bool:
+        """See `InputWriter.write_nowait`."""
+        with self._lock:
+            if (
+                self._sealed
+                or self._guest_closed
+                or self._full
+                or len(self._buffer) + len(content) > INPUT_BUFFER
+            ):
+                return False
+            self._buffer += content
+            waiting, self._waiting = self._waiting, None
+        if waiting is not None:
+            waiting.wake()
+        return True
+
+    def read_framed(self, limit: int) -> bytes:
+        """Like `BytesInput.read_framed`."""
+        with self._lock:
+            end = 4 + int.from_bytes(self._buffer[:4], "big")
+            if len(self._buffer) < end or end > limit:
+                return b""
+            content = bytes(self._buffer[4:end])
+            del self._buffer[:end]
+            self._wake_writer()
+        return content
+
     def seal(self) -> None:
         """See `InputWriter.close`."""
         with self._lock:
@@ -203,6 +230,10 @@ class InputWriter:
             BrokenError: The process has ended or closed its stdin.
         """
         await self._pipe.feed(content)
+
+    def write_nowait(self, content: bytes) -> bool:
+        """Send all bytes and return True, or send none and return False if `write` would wait or raise."""
+        return self._pipe.feed_nowait(content)
 
     def write_eof(self) -> None:
         """Send EOF, which the guest reads after the buffered bytes. Idempotent."""

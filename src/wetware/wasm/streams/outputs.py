@@ -136,8 +136,18 @@ class Capture:
         """
         if self._readers:
             readers, self._readers = self._readers, []
+            if asyncio._get_running_loop() is self._loop:  # noqa: SLF001 - documented
+                _set_all(readers)
+                return
             with contextlib.suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(_set_all, readers)
+
+    def notify_on_data(self, waiter: asyncio.Future[None]) -> None:
+        """Complete a future at the next write or EOF, or now if there are unread bytes."""
+        with self._lock:
+            self._readers = [*(each for each in self._readers if not each.done()), waiter]
+            if self._buffer:
+                self._release_readers()
 
     def read_nowait(self, limit: int = -1) -> bytes:
         """Read the buffered bytes without waiting: at most `limit`, or all for -1."""

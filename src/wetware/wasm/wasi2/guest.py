@@ -16,7 +16,7 @@ from wetware.process.reasons import Exited
 from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction, QuickFunction
 from wetware.wasm.component.values import option, parameters, s32, text, u32, u64
 from wetware.wasm.streams.channel import Writer
-from wetware.wasm.streams.inputs import BytesInput
+from wetware.wasm.streams.inputs import BytesInput, PipeInput
 from wetware.wasm.wasi.abi import CHANNEL, EBADF
 from wetware.wasm.wasi.functions import EndOfProcess, errno_of, put
 from wetware.wasm.wasi2.file_tree import FileTree
@@ -34,13 +34,14 @@ WRITABLE: Final = 2
 STDIN: Final = 4
 REFUSED: Final = 8
 SOCKETS: Final = 16
+REPLIES: Final = 128
 
 FILES: Final = 1
 FILES_OPEN: Final = 2
 OTHERS: Final = 4
 
 CLOSED: Final = -1
-FLAGS: Final = [chr(bits) for bits in range(128)]
+FLAGS: Final = [chr(bits) for bits in range(256)]
 
 
 def _read_channel(caller: Caller, limit: int) -> str | None:
@@ -91,6 +92,8 @@ def ready_events(caller: Caller, interest: int) -> int:
                 ready |= WRITABLE
         except OSError:
             ready |= WRITABLE
+    if interest & REPLIES and caller.calls is not None and caller.calls.first_answered(caller) is not None:
+        ready |= REPLIES
     if interest & SOCKETS and caller.network is not None and caller.network.take_activity(caller):
         ready |= SOCKETS
     if interest & SOCKETS and (tree := caller.handles.tree) is not None and tree.pipes.stirred(caller):
@@ -180,9 +183,11 @@ def _read_stdin(caller: Caller, limit: int) -> Any:
 
 def _request(caller: Caller) -> Any:
     source = caller.inputs.get(0)
-    if isinstance(source, BytesInput):
-        return source.read_framed(MAX_READ).decode("latin-1")
-    return BLOCKED if source is not None and source.available(caller) is None else ""
+    if source is not None and source.available(caller) is None:
+        return BLOCKED
+    return (
+        source.read_framed(MAX_READ).decode("latin-1") if isinstance(source, BytesInput | PipeInput) else ""
+    )
 
 
 def _exit_process(_caller: Caller, code: int) -> Any:
@@ -301,7 +306,7 @@ HOST: Final[dict[str, ComponentFunction | QuickFunction]] = {
     ),
     "prints": ComponentFunction(_write_output, s32, takes=parameters("u32", "string"), inline=True),
     "inputs": ComponentFunction(_read_stdin, text, takes=parameters("u32")),
-    "request": ComponentFunction(_request, text, takes=parameters()),
+    "request": ComponentFunction(_request, text, takes=parameters(), inline=True),
     "interrupts": ComponentFunction(_enable_interrupts),
     "code": ComponentFunction(_module_bytecode, text),
     "files": QuickFunction(_file_usage_flags, u32),

@@ -18,7 +18,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from wetware.wasm.wasi2 import cli, clocks, filesystem, guest, io, requests, resources, sockets
+from wetware.wasm.wasi2 import cli, clocks, filesystem, guest, io, object_calls, requests, resources, sockets
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -71,7 +71,7 @@ INTERFACES: Final[Mapping[str, Mapping[str, ComponentFunction | QuickFunction]]]
     "wasi:sockets/udp": _NOTHING,
     "wasi:sockets/udp-create-socket": sockets.CREATE_UDP,
     "wasi:sockets/ip-name-lookup": sockets.LOOKUP,
-    "ww:guest/host": {**guest.HOST, "serve": requests.SERVE},
+    "ww:guest/host": {**guest.HOST, **object_calls.OBJECT_CALLS, "serve": requests.SERVE},
 }
 
 RESOURCES: Final[Mapping[str, int]] = {

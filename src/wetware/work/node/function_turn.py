@@ -95,6 +95,7 @@ class Session(Interpreter):
 
     async def _begin(self) -> None:
         await super()._begin()
+        self._is_starting = False  # a turn's CPU time need not exclude the start, which saves a snippet
         if self._start is not None:
             self._count = 1  # snippet 1 defined the function, and tracebacks find its source by that number
 
@@ -112,7 +113,7 @@ class Session(Interpreter):
 
     def sleep_location(self) -> str:
         """Return the line of the function's latest long `time.sleep`; empty if there was none."""
-        found = _SLEEP_MARKER.findall(self._errors)
+        found = [] if self._process is None else _SLEEP_MARKER.findall(self._streams.errors)
         return found[-1].decode(errors="replace") if found else ""
 
 

@@ -1,0 +1,76 @@
+"""Runs a few snippets against a fake host while the interpreter snapshot is being built."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import linecache
+import sys
+from typing import Any, Final
+
+from wetware.base import plain_data, snippet_request
+from wetware.guest import host
+from wetware.guest.snippets import SnippetRunner, print_traceback, read_request
+
+__all__ = ["warm_up"]
+
+
+def warm_up() -> None:
+    """Warm up the snippet runner while the interpreter snapshot is being built.
+
+    CPython specialises bytecode after a few executions. Without the warm-up, each process would specialise
+    the bytecode itself, which would copy the shared memory pages that hold it.
+    """
+    for _ in range(_WARM_UP_ROUNDS):
+        for source, values in _WARM_UP_SNIPPETS:
+            _run(source, values)
+
+
+_WARM_UP_ROUNDS: Final = 10
+_WARM_UP_SNIPPETS: Final[tuple[tuple[str, dict[str, object]], ...]] = (
+    ("print(sum(range(3)))", {}),
+    ("print(a)", {"a": 1.5, "b": b"c"}),
+    ("for i in range(2): c = [f'{i}']\ndef f(x): return {x: len(c)}\nf(1)\nNone", {}),
+    ("import asyncio\nawait asyncio.sleep(0)", {}),
+    ("await tool(a)", {"a": 1}),
+    ("b = await tool.method(a, key=[a])\nprint(b)", {"a": "text"}),
+    ("1 + 1", {}),
+    ("1 / 0", {}),
+)
+
+
+def _run(source: str, values: dict[str, object]) -> None:
+    """Run a warm-up snippet against a fake host, because there is no real one at build time."""
+    token = "0" * 32
+    if values:
+        first = {"token": token, **snippet_request.default_fields(), "source": source, "values": values}
+        content = plain_data.encode({**first, "capabilities": ["tool"]})
+    else:
+        content = snippet_request.encode(token, source)
+    snippet_request.decode(snippet_request.encode_next(source, token).decode())
+    imports: Any = host._host  # noqa: SLF001 - so that the real wrappers are warmed up too
+    main_module, streams = sys.modules.get("__main__"), (sys.stdout, sys.stderr)
+    fakes = {
+        "request": content.decode,
+        "files": int,
+        "call_object": lambda *_: "r1",
+        "prints": lambda _descriptor, text: len(text),
+    }
+    real = {name: getattr(imports, name) for name in fakes}
+    vars(imports).update(fakes)
+    sys.stdout = sys.stderr = io.TextIOWrapper(io.BytesIO(), encoding="utf-8", line_buffering=True)
+    runner = SnippetRunner()
+    try:
+        request = read_request()
+        runner.begin(request)
+        try:
+            runner.reply(runner.run(request))
+        except ZeroDivisionError as error:
+            print_traceback(error, request["name"])
+    finally:
+        if main_module is not None:
+            sys.modules["__main__"] = main_module
+        vars(imports).update(real)
+        sys.stdout, sys.stderr = streams
+        linecache.cache.pop(snippet_request.SNIPPET_FILENAME, None)
+        asyncio.set_event_loop(None)

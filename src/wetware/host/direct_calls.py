@@ -1,0 +1,223 @@
+"""Calls from a Python guest to its granted functions and objects, without an RPC connection.
+
+Opening a connection and logging in cost a guest several times as much as a whole short run. The arguments and
+results of a `HostObject` are plain data, so the guest passes them in one host call (`call-object` in
+`guest.wit`), and the node sends the call to the same capability that the guest's session has.
+
+Invariants:
+
+1. A call takes the same path as one from the connection, through every leash, span and revocable proxy. It is
+   counted in the same usage, and fails with the same errors.
+2. A call that is not accepted has no effect, and the guest repeats it over its connection. So the limits here
+   restrict no program.
+3. Calls start in the order of sending, on the event loop. None starts while the guest has more than
+   `PAUSE_BYTES` of unread replies, and a reply that finds more than `MAX_UNREAD_BYTES` becomes an error.
+4. A call keeps its slot until its reply is read or its cancellation is carried out.
+5. The end of the process cancels its calls, and releases the capabilities.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections import deque
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.capnp.client import hook_of
+from wetware.capnp.pending import when_done
+from wetware.capnp.rpc.exceptions import OverloadedError, encode_for_peer
+from wetware.capnp.rpc.runner import Runner
+from wetware.errors import WetwareError
+from wetware.schema.host_object_capnp import HostObject
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from wetware.capnp.pending import PendingCall
+    from wetware.spawn.usage import Usage
+    from wetware.wasm.streams.waker import Waker
+
+__all__ = ["MAX_CALLS", "MAX_CALL_BYTES", "DirectCalls"]
+
+MAX_CALLS: Final = 64
+"""The maximum number of open calls of one process."""
+MAX_CALL_BYTES: Final = 256 << 10
+"""The maximum size of a call's method name and arguments together."""
+PAUSE_BYTES: Final = 1 << 20
+MAX_UNREAD_BYTES: Final = 16 << 20
+
+
+class _Call:
+    """One open call. `pending` is set once it has started."""
+
+    __slots__ = ("arguments", "is_cancelled", "method", "name", "number", "pending")
+
+    def __init__(self, number: int, name: str, method: str, arguments: bytes) -> None:
+        self.number = number
+        self.name = name
+        self.method = method
+        self.arguments = arguments
+        self.pending: PendingCall[Any] | None = None
+        self.is_cancelled = False
+
+
+class DirectCalls:
+    """The direct calls of one process. `ObjectCalls` documents the methods for the guest's thread.
+
+    Args:
+        capabilities: the capabilities in the process's session, by name.
+        usages: the counters to which the process's calls and bytes are added.
+    """
+
+    __slots__ = (
+        *("_calls", "_cancelled", "_capabilities", "_clients", "_is_scheduled", "_lock", "_queued"),
+        *("_replies", "_unread_bytes", "_usages", "_waiting", "replies_read"),
+    )
+
+    def __init__(self, capabilities: Mapping[str, Any], usages: Sequence[Usage]) -> None:
+        self._capabilities = capabilities
+        self._usages = usages
+        self._lock = threading.Lock()
+        self._clients: dict[str, HostObject] = {}
+        self._calls: dict[int, _Call] = {}
+        self._queued: deque[_Call] = deque()
+        self._cancelled: list[_Call] = []
+        self._replies: dict[int, str] = {}
+        self._unread_bytes = 0
+        self._is_scheduled = False
+        self._waiting: Waker | None = None
+        self.replies_read = 0
+
+    # --- on the thread that runs the guest ---
+    def send(self, waker: Waker, number: int, name: str, method: str, arguments: bytes) -> bool:
+        if name not in self._capabilities or len(method) + len(arguments) > MAX_CALL_BYTES:
+            return False
+        with self._lock:
+            if number in self._calls or len(self._calls) >= MAX_CALLS:
+                return False
+            self._calls[number] = call = _Call(number, name, method, arguments)
+            self._queued.append(call)
+        self._schedule(waker)
+        return True
+
+    def take(self, waker: Waker, number: int) -> str | None:
+        with self._lock:
+            reply = self._replies.pop(number, None)
+            if reply is None:
+                self._waiting = waker
+                return None
+            del self._calls[number]
+            self._unread_bytes -= len(reply)
+            self.replies_read += 1
+        if self._queued:
+            self._schedule(waker)
+        return reply
+
+    def first_answered(self, waker: Waker) -> int | None:
+        with self._lock:
+            number = next(iter(self._replies), None)
+            if number is None:
+                self._waiting = waker
+            return number
+
+    def cancel(self, waker: Waker, number: int) -> None:
+        with self._lock:
+            call = self._calls.get(number)
+            if call is None or call.is_cancelled:
+                return
+            call.is_cancelled = True
+            self._unread_bytes -= len(self._replies.pop(number, ""))
+            self._cancelled.append(call)
+        self._schedule(waker)
+
+    def _schedule(self, waker: Waker) -> None:
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            waker.call_on_loop(self.deliver)
+
+    # --- on the event loop ---
+    def deliver(self) -> None:
+        """Start the queued calls, and carry out cancellations."""
+        self._is_scheduled = False  # first: a call that is queued from now on schedules another delivery
+        if self._queued:
+            agenda = Runner.current().agenda
+            # Run the handlers now, so that a guest on this thread gets its reply within its time slice.
+            was_busy, agenda.busy = agenda.busy, True
+            try:
+                while self._queued and self._unread_bytes <= PAUSE_BYTES:
+                    self._start(self._queued.popleft())
+                    if not was_busy:
+                        agenda.run()
+            finally:
+                agenda.busy = was_busy
+                if agenda.due:
+                    agenda.wake()
+        if self._cancelled:
+            with self._lock:
+                cancelled, self._cancelled = self._cancelled, []
+                for call in cancelled:
+                    self._calls.pop(call.number, None)
+                    if call in self._queued:
+                        self._queued.remove(call)
+            _cancel_all(cancelled)
+
+    def _start(self, call: _Call) -> None:
+        for usage in self._usages:
+            usage.calls += 1
+            usage.bytes += len(call.arguments)
+        try:
+            client = self._clients.get(call.name)
+            if client is None:
+                client = self._clients[call.name] = HostObject(hook_of(self._capabilities[call.name]))
+            call.pending = client.call(method=call.method, arguments=call.arguments)
+        except WetwareError as error:
+            self._finish(call, None, error)
+        else:
+            when_done(call.pending, partial(self._finish, call))
+
+    def _finish(self, call: _Call, results: Any, error: BaseException | None) -> None:
+        call.pending = None
+        if self._unread_bytes > MAX_UNREAD_BYTES:
+            error = OverloadedError(f"the caller is not reading: {self._unread_bytes} bytes are queued")
+        reply = _encode_reply(results, error)
+        with self._lock:
+            if call.is_cancelled:
+                return
+            self._replies[call.number] = reply
+            self._unread_bytes += len(reply)
+            waiting, self._waiting = self._waiting, None
+        for usage in self._usages:
+            usage.bytes += len(reply)
+        if waiting is not None:
+            waiting.wake()
+
+    def close(self) -> None:
+        """Cancel the open calls and release the capabilities, because the process has ended."""
+        calls = list(self._calls.values())
+        for call in calls:
+            call.is_cancelled = True
+        self._capabilities, self._waiting = {}, None
+        for held in (self._calls, self._queued, self._cancelled, self._replies, self._clients):
+            held.clear()
+        if calls:  # later, because cancelling runs the callee's code, which may use the process table
+            asyncio.get_running_loop().call_soon(_cancel_all, calls)
+
+
+def _cancel_all(calls: Sequence[_Call]) -> None:
+    for call in calls:
+        if call.pending is not None:
+            call.pending.cancel()
+
+
+def _encode_reply(results: Any, error: BaseException | None) -> str:
+    """Encode the outcome of a call as `guest.wit` specifies."""
+    if error is None:
+        try:
+            if raised := results.raised:
+                return f"x{raised}\0{results.message}"
+            return "r" + str(results.result, "latin-1")
+        except WetwareError as malformed:  # the callee may be on another node
+            error = malformed
+    kind, reason = encode_for_peer(error)
+    return f"f{kind}{reason}"

@@ -1,0 +1,143 @@
+"""Sends requests to a persistent interpreter's process, and collects its output and its replies.
+
+Invariants:
+
+1. A request is sent completely even if its caller is cancelled. Otherwise the guest would read the next
+   request as the rest of the partial one.
+2. A local process's streams are used directly, without tasks. If its snippets are short, it handles a request
+   within `send_and_run`.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from wetware.base.snippet_request import MAX_FILE_BYTES
+from wetware.errors import BrokenError, ClosedError, RemoteError
+from wetware.host.process import Process
+from wetware.sandbox.replies import extract_reply
+from wetware.sandbox.running import collect
+
+__all__ = ["SessionStreams"]
+
+
+class SessionStreams:
+    """The standard streams of an interpreter's process.
+
+    Args:
+        process: The process, whose three streams are pipes.
+        token: The marker of its replies.
+
+    Attributes:
+        output, errors: What the current snippet has written to stdout and stderr.
+        exit: The task that returns the process's exit reason.
+    """
+
+    def __init__(self, process: Any, token: str) -> None:
+        self.output, self.errors = bytearray(), bytearray()
+        self.exit = asyncio.create_task(process.monitor())
+        self.exit.add_done_callback(self._wake)
+        self._process = process
+        self._token = token
+        self._sources = (process.stdout, self.output), (process.stderr, self.errors)
+        self._is_local = isinstance(process, Process)
+        self._readers = [] if self._is_local else self._start_readers()
+        self._waiter: asyncio.Future[None] | None = None
+        self._sending: asyncio.Future[None] | None = None
+        self._reply: dict[str, Any] | None = None
+
+    # --- requests
+    def send_and_run(self, request: bytes) -> bool:
+        """Send a request if that needs no waiting, and let the process run. Return whether it was sent."""
+        if not self._is_local:
+            return False
+        sent: list[bool] = []
+        self._process.executor.run_now(lambda: sent.append(self._send_nowait(request)))
+        self._read_available()
+        return sent[0]
+
+    async def send(self, request: bytes) -> None:
+        """Send a request. If the process is ending, wait for its exit instead."""
+        if not self._send_nowait(request):
+            self._sending = asyncio.ensure_future(self._write(request, self._sending))
+            await asyncio.shield(self._sending)
+
+    def _send_nowait(self, request: bytes) -> bool:
+        is_next = self._sending is None or self._sending.done()
+        return self._is_local and is_next and self._process.stdin.write_nowait(request)
+
+    async def _write(self, request: bytes, before: asyncio.Future[None] | None) -> None:
+        """Write a request once the previous write, `before`, has finished."""
+        if before is not None:
+            await before
+        try:
+            await self._process.stdin.write(request)
+        except (BrokenPipeError, RemoteError, BrokenError, ClosedError):
+            await asyncio.wait([self.exit])
+
+    # --- replies
+    def clear(self) -> None:
+        """Discard the output and the reply of the previous snippet."""
+        self._read_available()
+        self.output.clear()
+        self.errors.clear()
+        self._reply = None
+
+    def complete_reply(self) -> dict[str, Any] | None:
+        """Return the snippet's reply if all of its output has arrived, otherwise None."""
+        if self._reply is None:  # it is removed from the output, so remember it for later calls
+            self._reply = extract_reply(self.output, self._token)
+        return self._reply if self._token.encode() in self.errors else None
+
+    async def wait_for_reply(self, max_output: int, *, checked: bool) -> dict[str, Any] | None:
+        """Wait for the snippet's reply.
+
+        Return None if the process ended without a reply, or wrote too much output. If `checked` is true, the
+        limit is `max_output` bytes. Otherwise a higher limit applies, whose only purpose is to protect the
+        host's memory.
+        """
+        while (reply := self.complete_reply()) is None:
+            if self.exit.done():
+                await self.read_to_end()
+                return self._reply or extract_reply(self.output, self._token)
+            size = len(self.output) + len(self.errors)
+            if size > max_output + 2 * MAX_FILE_BYTES:
+                return None
+            is_replying = self._reply is not None or self._token.encode() in self.output
+            if checked and size > max_output and not is_replying:
+                return None
+            await self._changed()
+            self._read_available()
+        return reply
+
+    async def read_to_end(self) -> None:
+        """Wait for the process's exit, and read its remaining output."""
+        self._readers = self._readers or self._start_readers()
+        await asyncio.wait([self.exit, *self._readers])
+
+    async def close(self) -> None:
+        """Stop reading, and stop waiting for the exit."""
+        for task in (self.exit, *self._readers):
+            task.cancel()
+        await asyncio.gather(self.exit, *self._readers, return_exceptions=True)
+
+    def _start_readers(self) -> list[asyncio.Task[bool]]:
+        return [asyncio.create_task(collect(stream, into, self._wake)) for stream, into in self._sources]
+
+    def _read_available(self) -> None:
+        if self._is_local:
+            for stream, into in self._sources:
+                into.extend(stream.read_nowait())
+
+    def _changed(self) -> asyncio.Future[None]:
+        """Return a future that is done once there is more output, or the process ends."""
+        self._waiter = waiter = self.exit.get_loop().create_future()
+        if self._is_local:
+            for stream, _ in self._sources:
+                stream.notify_on_data(waiter)
+        return waiter
+
+    def _wake(self, _exit: object = None) -> None:
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(None)

@@ -1,0 +1,65 @@
+"""The functions of `ww:guest/host` with which a Python guest calls its granted functions and objects.
+
+`host/direct_calls.py` carries the calls out. A process without it, such as an isolated one, has every call
+refused, and uses its RPC connection.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from wetware.wasm.component.hostcall import BLOCKED, ComponentFunction
+from wetware.wasm.component.values import parameters, text
+from wetware.wasm.wasi2.guest import must_sleep, ready_events
+
+if TYPE_CHECKING:
+    from wetware.wasm.caller import Caller
+
+__all__ = ["OBJECT_CALLS"]
+
+_REFUSED: Final = "-"
+_NO_REPLY: Final = ""
+
+
+def _call(caller: Caller, number: int, name: str, method: str, arguments: bytes, *wait: int) -> Any:
+    if caller.calls is None or not caller.calls.send(caller, number, name, method, arguments):
+        return _REFUSED
+    if wait[1]:  # a guest that does not wait may have more calls to send first
+        caller.run_loop_callbacks()
+    return _await_reply(caller, number, name, method, arguments, *wait)
+
+
+def _await_reply(
+    caller: Caller, number: int, _name: str, _method: str, _arguments: bytes, interest: int, timeout: int
+) -> Any:
+    assert caller.calls is not None
+    # Other events come first, or a loop of quick calls would never notice an interrupt.
+    if not timeout or (interest and ready_events(caller, interest)):
+        return _NO_REPLY
+    reply = caller.calls.take(caller, number)
+    if reply is not None:
+        return reply
+    return BLOCKED if must_sleep(caller, None if timeout < 0 else timeout) else _NO_REPLY
+
+
+def _next_reply(caller: Caller) -> str:
+    if caller.calls is None or (number := caller.calls.first_answered(caller)) is None:
+        return _NO_REPLY
+    return f"{number} {caller.calls.take(caller, number)}"
+
+
+def _cancel(caller: Caller, number: int) -> None:
+    if caller.calls is not None:
+        caller.calls.cancel(caller, number)
+
+
+OBJECT_CALLS: Final = {
+    "call-object": ComponentFunction(
+        *(_call, text),
+        again=_await_reply,
+        takes=parameters("u64", "string", "string", "text", "u32", "s64"),
+        cut=lambda *_: _NO_REPLY,
+    ),
+    "next-reply": ComponentFunction(_next_reply, text, takes=parameters(), inline=True),
+    "cancel-call": ComponentFunction(_cancel, takes=parameters("u64")),
+}

@@ -1,0 +1,161 @@
+"""A snippet calls its granted functions without an RPC connection, with the same behaviour as over one."""
+
+import asyncio
+
+import pytest
+
+from wetware import Usage
+from wetware.errors import BrokenError
+from wetware.host import direct_calls
+from wetware.host.direct_calls import MAX_CALL_BYTES, MAX_CALLS, DirectCalls
+from wetware.schema.host_object_capnp import HostObject_Server
+from wetware.spawn.host_objects import exported
+
+CONNECTED = "from wetware.guest import session\nbool(session._connection)"
+
+
+def echo(value):
+    return value
+
+
+class Gate:
+    """A host function that waits until it is opened, and reports its start and its cancellation."""
+
+    def __init__(self):
+        self.started, self.opened, self.cancelled = asyncio.Event(), asyncio.Event(), asyncio.Event()
+
+    async def __call__(self):
+        self.started.set()
+        try:
+            await self.opened.wait()
+        except asyncio.CancelledError:
+            self.cancelled.set()
+            raise
+        return "opened"
+
+
+@pytest.mark.parametrize(
+    ("isolation", "connects"), [("shared", False), pytest.param("process", True, marks=pytest.mark.slow)]
+)
+async def test_call_returns_its_result_and_is_counted(node, isolation, connects):
+    usage, source = Usage(), f"assert await echo(['é', b'\\xff']) == ['é', b'\\xff']\n{CONNECTED}"
+    result = await node.run(source, capabilities={"echo": echo}, usage=usage, isolation=isolation)
+    assert (result.value, usage.calls) == (connects, 1), result.stderr
+    assert usage.bytes > 0
+
+
+async def test_concurrent_calls_overlap(node):
+    gate = Gate()
+    source = "import asyncio\nawait asyncio.gather(wait(), release())"
+    result = await node.run(source, capabilities={"wait": gate, "release": gate.opened.set})
+    assert result.value == ["opened", None], result.stderr
+
+
+async def test_calls_start_in_order_when_some_need_the_connection(node):
+    seen = []
+    source = (
+        "import asyncio\n"
+        "await asyncio.gather(*(note(n, 'x' * size) for n, size in enumerate([1, large, 1, 1])))\n"
+        "await asyncio.gather(*(note(n, '') for n in range(4, count)))"
+    )
+    values = {"large": MAX_CALL_BYTES, "count": 2 * MAX_CALLS}
+    result = await node.run(source, values=values, capabilities={"note": lambda n, _: seen.append(n)})
+    assert result.ok, result.stderr
+    assert seen == list(range(2 * MAX_CALLS))
+
+
+async def test_timeout_in_the_guest_cancels_the_host_function(node):
+    gate = Gate()
+    async with node.interpreter(capabilities={"wait": gate, "echo": echo}) as python:
+        result = await python.run("import asyncio\nasync with asyncio.timeout(0.01): await wait()")
+        assert "TimeoutError" in result.stderr
+        await gate.cancelled.wait()
+        assert (await python.run("await echo(1)")).value == 1
+
+
+async def test_end_of_the_process_cancels_the_host_function(node):
+    gate = Gate()
+    running = asyncio.ensure_future(node.run("await wait()", capabilities={"wait": gate}))
+    await gate.started.wait()
+    running.cancel()
+    await gate.cancelled.wait()
+    await asyncio.wait([running])
+
+
+@pytest.mark.parametrize("source", ["await wait()", "await start()\nwhile True: await echo(1)"])
+async def test_interrupt_reaches_a_snippet_that_only_makes_calls(node, source):
+    gate = Gate()
+    granted = {"wait": gate, "echo": echo, "start": gate.started.set}
+    async with node.interpreter(capabilities=granted) as python:
+        running = asyncio.ensure_future(python.run(source))
+        await gate.started.wait()
+        running.cancel()
+        await asyncio.wait([running])
+        assert (await python.run("await echo(2)")).value == 2
+
+
+async def test_failure_of_the_capability_keeps_its_kind(node):
+    class Gone(HostObject_Server):
+        async def call(self, **_):
+            raise BrokenError("the shop has closed")
+
+    result = await node.run("await shop()", capabilities={"shop": Gone()})
+    assert "DisconnectedError: the shop has closed" in result.stderr
+
+
+async def test_open_call_fails_in_a_fork_and_completes_in_the_original(node):
+    gate = Gate()
+    async with node.interpreter(capabilities={"wait": gate}) as python:
+        await python.run("import asyncio\ntask = asyncio.create_task(wait())\nawait asyncio.sleep(0)")
+        await gate.started.wait()
+        (fork,) = await python.fork()
+        gate.opened.set()
+        async with fork:
+            assert "resumed in another process" in (await fork.run("await task")).stderr
+            assert (await fork.run("await wait()")).value == "opened"
+        assert (await python.run("await task")).value == "opened"
+
+
+class Guest:
+    """The thread of a guest that sends calls, and reads replies only when told to."""
+
+    def wake(self):
+        pass
+
+    def call_on_loop(self, callback):
+        callback()
+
+
+async def test_guest_that_reads_no_replies_cannot_make_the_host_hold_more(monkeypatch):
+    monkeypatch.setattr(direct_calls, "PAUSE_BYTES", 150)
+    started = []
+    calls, guest = DirectCalls({"f": exported(lambda: started.append(1) or "x" * 100)}, ()), Guest()
+    accepted = [calls.send(guest, number, "f", "", b"[[],{}]") for number in range(MAX_CALLS + 1)]
+    assert (accepted, len(started)) == ([True] * MAX_CALLS + [False], 2)
+    assert calls.take(guest, 0) == f'r"{"x" * 100}"'
+    assert len(started) == 3
+    calls.close()
+
+
+async def test_reply_beyond_the_unread_limit_becomes_an_error(monkeypatch):
+    monkeypatch.setattr(direct_calls, "MAX_UNREAD_BYTES", 5)
+    gate, guest = Gate(), Guest()
+    calls = DirectCalls({"f": exported(gate)}, ())
+    for number in (1, 2):
+        calls.send(guest, number, "f", "", b"[[],{}]")
+    gate.opened.set()
+    while (second := calls.take(guest, 2)) is None:  # noqa: ASYNC110 - a few iterations of the loop
+        await asyncio.sleep(0)
+    assert second.startswith("f1the caller is not reading")
+    assert calls.take(guest, 1) == 'r"opened"'
+
+
+async def test_call_is_refused_if_it_is_not_granted_too_large_repeated_or_late():
+    calls, guest = DirectCalls({"f": exported(echo)}, ()), Guest()
+    assert not calls.send(guest, 1, "g", "", b"")
+    assert not calls.send(guest, 1, "f", "", bytes(MAX_CALL_BYTES + 1))
+    assert calls.send(guest, 1, "f", "", b"not plain data")
+    assert not calls.send(guest, 1, "f", "", b"[[1],{}]")
+    assert calls.take(guest, 1).startswith("xTypeError\0")
+    calls.close()
+    assert not calls.send(guest, 2, "f", "", b"[[1],{}]")
