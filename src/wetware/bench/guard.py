@@ -25,6 +25,7 @@ from typing import Final, cast
 
 from wetware.bench.guard_cases import CASES
 from wetware.bench.guard_counts import RUNS_PER_COUNT
+from wetware.bench.guard_sandbox import SANDBOX_CASES
 from wetware.bench.measuring import is_compiled
 from wetware.bench.results import Cell, Section, Table
 from wetware.errors import InternalError
@@ -41,6 +42,7 @@ __all__ = [
 BASELINE_PATH: Final = Path(__file__).with_name("guard.json")
 TOLERANCE: Final = 1.1
 _INSTRUCTIONS: Final = re.compile(rb"I\s+refs:\s+([\d,]+)")
+_TITLES: Final = {name: case[0] for name, case in (CASES | SANDBOX_CASES).items()}
 
 Counts = Mapping[str, Mapping[str, float]]
 
@@ -75,7 +77,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
     for name, ours in found.items():
         for what, count in ours.items():
             before = committed.get(name, {}).get(what)
-            rows.append([CASES[name][0], what, count, before, count / before if before else None])
+            rows.append([_TITLES[name], what, count, before, count / before if before else None])
     section.tables.append(Table("Counts", ["for each", "", "now", "committed", "now / committed"], rows))
     return section
 
@@ -83,7 +85,7 @@ async def guard(_folder: Path, *, quick: bool, say: Callable[[str], None]) -> Se
 def find_regressions(found: Counts, committed: Counts) -> list[str]:
     """Return a description of each count that has grown by more than the tolerance."""
     return [
-        f"{CASES[name][0]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
+        f"{_TITLES[name]}: {what} {count:,.5g}, committed {committed[name][what]:,.5g}"
         for name, ours in found.items()
         for what, count in ours.items()
         if what in committed.get(name, {}) and count > committed[name][what] * TOLERANCE
@@ -94,7 +96,8 @@ async def measure_counts(*, instructions: bool, say: Callable[[str], None]) -> d
     """Measure the operation counts of all benchmark cases, each in a separate process."""
     found = cast("dict[str, dict[str, float]]", json.loads(await _run()))
     if instructions:
-        for name, ours in found.items():
+        for name in CASES:  # valgrind would also count the threads that run guests
+            ours = found[name]
             few, many = [await _count_instructions(name, runs) for runs in (1, 3)]
             ours["instructions"] = (many - few) / 2 / RUNS_PER_COUNT
             say(f"{CASES[name][0]}: {ours['instructions']:,.0f} instructions")

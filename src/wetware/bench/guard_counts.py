@@ -24,6 +24,7 @@ from types import FrameType
 from typing import Any, Final
 
 from wetware.bench.guard_cases import CASES, Traffic
+from wetware.bench.guard_sandbox import sandbox_counts
 
 __all__ = ["RUNS_PER_COUNT", "counts_of"]
 
@@ -120,4 +121,5 @@ if __name__ == "__main__":
     if sys.argv[1:]:
         asyncio.run(_run_case(sys.argv[1], int(sys.argv[2])))
     else:
-        sys.stdout.write(json.dumps({name: asyncio.run(counts_of(name)) for name in CASES}))
+        counts = {name: asyncio.run(counts_of(name)) for name in CASES}
+        sys.stdout.write(json.dumps(counts | asyncio.run(sandbox_counts())))
