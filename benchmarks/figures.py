@@ -204,6 +204,7 @@ RUNS = {  # table: the benchmark and its parts
     "blobs": ("blobs",),
     "crawler": ("crawl",),
     "snippets": ("sandbox", "one", "many", "memory", "neighbours"),
+    "agents": ("agent_loop",),
     "packages": ("sandbox", "packages"),
     "messages": ("wire",),
     "engine": ("engine", "command", "calls", "components", "isolated", "compiling"),
@@ -277,6 +278,14 @@ def snippets(found):
         if name in rows:
             shown_name = "persistent interpreter" if " that " in name else f"`{name}`"
             yield f"| {shown_name} | {' | '.join(amount(rows.get(key)) for key in keys)} |"
+
+
+def agents(found):
+    rows = {tuple(row["what"].split(": ")): row for row in found["rows"]}
+    yield "| | wetware | Monty |"
+    yield "| --- | --- | --- |"
+    for case in dict.fromkeys(case for case, _ in rows):
+        yield f"| {case} | {amount(rows[case, 'wetware'])} | {amount(rows.get((case, 'Monty')))} |"
 
 
 def packages(found):
